@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { shellQuote } from '../lib/text/shell-quote.ts';
+import { toDiskSpace } from '../node/recovery/disk-access.ts';
 import type { StorageRefused } from '../node/recovery/offline-commands.ts';
 
 export interface StorageDiagnosis {
@@ -90,7 +91,7 @@ const RESTART_FREE_FRACTION = 0.1;
  * `xcron serve` waits only with `--on-problem-url` or `--on-failure-url`, and otherwise exits with code 74.
  */
 export const DISK_POLL_INTERVAL_MS = 30_000;
-const NO_FREE_SPACE = { bavail: 0, blocks: 1, bsize: 1 };
+const NO_FREE_SPACE = { freeBytes: 0, totalBytes: 1 };
 
 /**
  * Whether a write failed only because the disk is full. Any other disk failure requires an operator. An exhausted disk
@@ -114,8 +115,9 @@ export async function waitForDiskSpace(
 ): Promise<boolean> {
   for (;;) {
     await pause(pollIntervalMs, undefined, { ref: false });
-    const { bavail, blocks, bsize } = await statfs(directory).catch(() => NO_FREE_SPACE);
-    if (bavail * bsize >= Math.min(RESTART_FREE_BYTES, blocks * bsize * RESTART_FREE_FRACTION)) break;
+    const space = await statfs(directory).then(toDiskSpace, () => NO_FREE_SPACE);
+    if (space === null || space.freeBytes >= Math.min(RESTART_FREE_BYTES, space.totalBytes * RESTART_FREE_FRACTION))
+      break;
   }
   if (!mayRestart()) return false;
   log.info('the disk has free space again: the node restarts');

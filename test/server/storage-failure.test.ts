@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { pino } from 'pino';
 import { EXIT_CODES } from '../../src/cli/action.ts';
 import { printStorageDiagnosis } from '../../src/cli/serve/print-problems.ts';
-import { diagnoseStorageError } from '../../src/server/storage-failure.ts';
+import { diagnoseStorageError, waitForDiskSpace } from '../../src/server/storage-failure.ts';
 import { StorageFailed, StorageRefused } from '../../src/store/log/log-store.ts';
+import { fakeStatfs } from '../support/fake-statfs.ts';
 
 test('diagnoseStorageError recognizes disk errors, and returns null for bugs', () => {
   const refused = new StorageRefused('damaged', 'the log is damaged', 'do this');
@@ -48,4 +50,14 @@ test('the error for a data directory from another xcron version is printed on a 
   assert.ok(newer !== null);
   assert.equal(printStorageDiagnosis(terminal, newer), EXIT_CODES.storage);
   assert.deepEqual(printed, ['xcron: it has format 2; this xcron knows 1. Run the newer xcron.']);
+});
+
+test('a node with a full disk restarts only when the true free space is enough', async (t) => {
+  // The wait does not keep the process alive.
+  const keepAlive = setInterval(() => {}, 1_000);
+  t.after(() => clearInterval(keepAlive));
+  const freeBlocks = [1_000, 20_000];
+  fakeStatfs(t, () => ({ bsize: 2 ** 20, frsize: 4_096, blocks: 250_000, bavail: freeBlocks.shift() ?? 0 }));
+  assert.ok(await waitForDiskSpace('.', pino({ enabled: false }), () => true, 0));
+  assert.deepEqual(freeBlocks, []);
 });

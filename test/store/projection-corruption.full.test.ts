@@ -181,7 +181,7 @@ describe('projection corruption, rebuild and copies', () => {
       'nothing else is left behind',
     );
     const other = temporaryDirectory();
-    restoreProjection(copy, other);
+    await restoreProjection(copy, other);
     const restored = await open(other);
     assert.equal(restored.start.appliedIndex, LAST);
     assert.equal((await restored.stateHash()).hash, hashes[LAST]);

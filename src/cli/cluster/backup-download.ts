@@ -1,9 +1,10 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, rmSync } from 'node:fs';
-import { type FileHandle, open, rename, writeFile } from 'node:fs/promises';
+import { rename } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { writeSparseFile } from '../../node/recovery/disk-access.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, STATE_COPY_TIMEOUT_MS, type StreamKind } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';
@@ -83,10 +84,7 @@ async function saveAtomically(file: string, chunks: AsyncIterable<Uint8Array>): 
   };
   for (const signal of STOP_SIGNALS) process.once(signal, onSignal);
   try {
-    const handle: FileHandle = await open(partial, 'wx', 0o600);
-    await writeFile(handle, chunks)
-      .then(() => handle.sync())
-      .finally(() => handle.close());
+    await writeSparseFile(partial, chunks);
     // A download can take minutes, and `rename` would replace a file that was created meanwhile.
     if (existsSync(file)) throw Object.assign(new Error('it already exists'), { syscall: 'rename' });
     await rename(partial, file);

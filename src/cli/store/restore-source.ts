@@ -1,5 +1,4 @@
 import { statSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
@@ -8,6 +7,7 @@ import { createBackupBucket } from '../../node/recovery/backup-bucket.ts';
 import { type BackupDestination, parseBackupNames, type StoredBackup } from '../../node/recovery/backup-destination.ts';
 import { createBackupDirectory } from '../../node/recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
+import { writeSparseFile } from '../../node/recovery/disk-access.ts';
 import { createTempDir } from '../../node/recovery/offline-commands.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -60,7 +60,7 @@ export async function withRestoreSource(
       const name = selected.value;
       if (name === null) return fail(EXIT_CODES.refused, `${source} contains no scheduled backup`);
       file = join(temporary.path, name);
-      await writeFile(file, bucket.read(name, NEVER_ABORTED), { mode: 0o600 });
+      await writeSparseFile(file, bucket.read(name, NEVER_ABORTED));
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       return fail(EXIT_CODES.refused, `${source} could not be downloaded: ${reason}`);

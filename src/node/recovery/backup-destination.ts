@@ -7,6 +7,8 @@ import { lineageOf } from '../../store/cluster-lineage.ts';
 /** A backup that is open for reading. Its file is already unlinked, so `close` or the end of the process frees it. */
 export interface OpenBackup {
   readonly bytes: number;
+  /** The size without holes, if it is known. */
+  readonly allocatedBytes?: number;
   /** The SHA-256 of the file, in hex. */
   readonly sha256: string;
   /** Reads the file from its start. Every chunk but the last has `chunkBytes` bytes. */

@@ -1,7 +1,8 @@
 import { createReadStream } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { assertRoom, toDiskSpace } from '../../store/disk-space.ts';
+import { assertRoom, measureDisk } from '../../store/disk-space.ts';
+import { writeSparseFile } from '../../store/sparse-file.ts';
 import { type BackupDestination, parseBackupNames } from './backup-destination.ts';
 
 const PARTIAL_SUFFIX = '.partial';
@@ -35,10 +36,10 @@ export function createBackupDirectory(directory: string): BackupDestination {
     async write(name, backup, signal) {
       await mkdir(directory, { recursive: true, mode: 0o700 });
       await removePartialFiles(name);
-      assertRoom(locate(name), backup.bytes, await statfs(directory).then(toDiskSpace, () => null));
+      assertRoom(locate(name), backup.allocatedBytes ?? backup.bytes, await measureDisk(directory));
       const partial = locate(`${name}${PARTIAL_SUFFIX}`);
       try {
-        await writeFile(partial, backup.read(), { flag: 'wx', mode: 0o600, flush: true, signal });
+        await writeSparseFile(partial, backup.read(), signal);
         await rename(partial, locate(name));
         await syncEntries();
       } finally {

@@ -58,7 +58,7 @@ async function salvageIn({ path }: DataDirectory, log: LogStore): Promise<Rebuil
   return withTempDir(repairDirPrefix, async (into) => {
     const lost = await salvageState(into, log, [snapshot, state]);
     const salvaged = groupPaths(into).state;
-    restoreProjection(salvaged, path);
+    await restoreProjection(salvaged, path);
     recordLostTasks(path, lost);
     return { from: 'snapshot', appliedIndex: readSnapshotMetadata(salvaged).appliedIndex };
   });

@@ -1,10 +1,10 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
-import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, sleep, waitForNextTurn } from '../../lib/base/clock.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { isCorruptionError, type LogStore } from '../../store/log/log-store.ts';
+import { copySparseFile } from '../../store/sparse-file.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { enableWalInHeader } from '../../store/state/projection-copy.ts';
 import type { LostTasks } from '../../store/state/projection-repair.ts';
@@ -89,7 +89,7 @@ function openWorkspace(
     async restoreSnapshot() {
       try {
         const source = await findRebuildSource(dataDirectory, log.base.index);
-        if (source !== null) await copyFile(source, paths.state);
+        if (source !== null) await copySparseFile(source, paths.state);
         return null;
       } catch (error) {
         if (!isCorruptionError(error)) throw error;

@@ -11,6 +11,8 @@ export type BackupStager = () => Promise<Result<OpenBackup, string>>;
 
 export const STAGED_PREFIX = 'staged-backup-';
 const CHUNK_BYTES = 256 * 1_024;
+/** The unit of `st_blocks` (stat(2)). */
+const BLOCK_BYTES = 512;
 
 /**
  * Also removes the staged files of a process that was killed during a backup. An open backup has no name in the
@@ -47,7 +49,8 @@ export function createBackupStager(
 }
 
 async function toOpenBackup(handle: FileHandle, unlinkedFiles: Set<FileHandle>): Promise<OpenBackup> {
-  const { size: bytes } = await handle.stat();
+  const { size: bytes, blocks } = await handle.stat();
+  const allocatedBytes = Math.min(bytes, blocks * BLOCK_BYTES);
   async function* read(chunkBytes = CHUNK_BYTES): AsyncIterable<Buffer> {
     for (let position = 0; position < bytes; position += chunkBytes) {
       const chunk = Buffer.allocUnsafe(Math.min(chunkBytes, bytes - position));
@@ -58,5 +61,11 @@ async function toOpenBackup(handle: FileHandle, unlinkedFiles: Set<FileHandle>):
   }
   const sha256 = await computeSha256(read());
   unlinkedFiles.add(handle);
-  return { bytes, sha256, read, close: () => handle.close().finally(() => unlinkedFiles.delete(handle)) };
+  return {
+    bytes,
+    allocatedBytes,
+    sha256,
+    read,
+    close: () => handle.close().finally(() => unlinkedFiles.delete(handle)),
+  };
 }

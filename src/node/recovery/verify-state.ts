@@ -77,7 +77,7 @@ async function compare(
     throw new StorageRefused('damaged', message, `Run "xcron store check --data-dir ${shellQuote(dataDirectory)}".`);
   }
   return withTempDir(join(tmpdir(), 'xcron-verify-'), async (workDir) => {
-    const rebuiltFrom = prepareBaseState(log, dataDirectory, workDir, index);
+    const rebuiltFrom = await prepareBaseState(log, dataDirectory, workDir, index);
     if (rebuiltFrom === null) return { kind: 'out-of-reach', index, logBegins: log.base.index + 1 };
     const projection = await openProjection({ directory: workDir, clock: systemClock });
     try {
@@ -95,17 +95,17 @@ async function compare(
  * Starts from an empty state if the log goes back to its first entry, and otherwise from the snapshot of the last
  * compaction.
  */
-function prepareBaseState(
+async function prepareBaseState(
   log: LogStore,
   dataDirectory: string,
   workDir: string,
   index: LogIndex,
-): 'log' | 'snapshot' | null {
+): Promise<'log' | 'snapshot' | null> {
   if (log.base.index === 0) return 'log';
   const snapshot = snapshotPath(dataDirectory);
   if (!existsSync(snapshot)) return null;
   const { appliedIndex } = readSnapshotMetadata(snapshot);
   if (appliedIndex < log.base.index || appliedIndex > index) return null;
-  restoreProjection(snapshot, workDir);
+  await restoreProjection(snapshot, workDir);
   return 'snapshot';
 }

@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
@@ -11,6 +11,7 @@ import { openGuardFile } from '../log/guard-file.ts';
 import { baseToLogTail, EMPTY_LOG_BASE, snapshotToLogBase } from '../log/log-rows.ts';
 import { createLogFile } from '../log/sqlite-log-file.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
+import { copySparseFile } from '../sparse-file.ts';
 import { formatHash, hashRow, sumHashes } from '../state/entity-hash.ts';
 import { enableWalInHeader } from '../state/projection-copy.ts';
 import { readStateFileMetadata } from '../state/projection-file.ts';
@@ -48,19 +49,19 @@ export async function restoreStore(
   const lock = lockDirectory(directory);
   try {
     const { meta } = readSnapshotMetadata(file);
-    const identity = populateDirectory(directory, nodeId, file, { backup, meta, isPaused });
+    const identity = await populateDirectory(directory, nodeId, file, { backup, meta, isPaused });
     return ok({ backup, identity, tokens: Object.keys(meta.tokens ?? {}) });
   } finally {
     lock.release();
   }
 }
 
-function populateDirectory(
+async function populateDirectory(
   directory: string,
   nodeId: NodeId,
   file: string,
   { backup, meta, isPaused }: { readonly backup: BackupRecord; readonly meta: StateMeta; readonly isPaused: boolean },
-): NodeIdentity {
+): Promise<NodeIdentity> {
   const paths = groupPaths(directory);
   // Claims in the state identify their sender by node and incarnation. The new incarnation is higher than all old ones,
   // so old claims have no owner and the first start reclaims them.
@@ -75,7 +76,7 @@ function populateDirectory(
   writeIdentity(directory, { format, ...identity, logCreated: false, restoring: true });
 
   makeDirectoryDurably(paths.directory);
-  copyFileSync(file, paths.state);
+  await copySparseFile(file, paths.state);
   if (isPaused) pauseScheduling(paths.state);
   const configuration: Configuration = {
     members: [{ nodeId, instance: identity.instance, kind: 'voter' }],

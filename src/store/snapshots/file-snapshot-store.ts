@@ -8,6 +8,7 @@ import { parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts'
 import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import { type LogStore, StorageRefused } from '../log/log-store.ts';
+import { appendSparse } from '../sparse-file.ts';
 import type { Projection } from '../state/projection.ts';
 import { verifyInBackground } from '../state/projection-verify.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
@@ -200,7 +201,10 @@ function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOp
 export interface PartialSnapshot {
   /** Returns the number of bytes received for this snapshot, or 0 if a different snapshot is being received. */
   receivedBytes(snapshotId: string): number;
-  /** Durably writes a chunk and returns the number of bytes received so far. */
+  /**
+   * Durably writes a chunk and returns the number of bytes received so far. Without room, it rejects with ENOSPC and
+   * keeps the earlier chunks. Deleting them would free enough for a restart, and the transfer would repeat endlessly.
+   */
   write(header: SnapshotMetadata, offset: number, chunk: SnapshotChunk): Promise<number>;
   discard(): void;
 }
@@ -228,9 +232,7 @@ export function createPartialSnapshot(paths: GroupPaths): PartialSnapshot {
   async function append(chunk: SnapshotChunk, offset: number): Promise<void> {
     const handle = await open(partial, offset === 0 ? 'w' : 'r+', 0o600);
     try {
-      const { data } = chunk;
-      for (let written = 0; written < data.length; )
-        written += (await handle.write(data, written, data.length - written, offset + written)).bytesWritten;
+      await appendSparse(handle, partial, chunk.data, offset);
       await handle.datasync();
     } finally {
       await handle.close();

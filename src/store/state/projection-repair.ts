@@ -1,8 +1,9 @@
-import { copyFileSync, existsSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { makeDirectoryDurably, syncDirectory, syncFile, writeFileDurably } from '../durable-file.ts';
+import { makeDirectoryDurably, syncDirectory, writeFileDurably } from '../durable-file.ts';
 import { StorageRefused } from '../log/log-store.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
+import { copySparseFile } from '../sparse-file.ts';
 import { groupPaths } from '../store-layout.ts';
 import { corruptProjectionError } from './projection-file.ts';
 import { verifyInBackground } from './projection-verify.ts';
@@ -59,7 +60,7 @@ export async function rebuildProjection(directory: string, logBaseIndex: number)
     quarantineStateFile(state);
     return { from: 'log', appliedIndex: 0 };
   }
-  installSnapshot(source, state);
+  await installSnapshot(source, state);
   return { from: 'snapshot', appliedIndex: readSnapshotMetadata(source).appliedIndex };
 }
 
@@ -85,16 +86,15 @@ export async function findRebuildSource(directory: string, logBaseIndex: number)
 }
 
 /** Installs a snapshot as the state of a data directory, by copy, fsync and rename. The snapshot file is kept. */
-export function restoreProjection(snapshot: string, directory: string): void {
+export async function restoreProjection(snapshot: string, directory: string): Promise<void> {
   readSnapshotMetadata(snapshot);
-  installSnapshot(snapshot, groupPaths(directory).state);
+  await installSnapshot(snapshot, groupPaths(directory).state);
 }
 
-function installSnapshot(snapshot: string, state: string): void {
+async function installSnapshot(snapshot: string, state: string): Promise<void> {
   makeDirectoryDurably(dirname(state));
   const temporary = `${state}.new`;
-  copyFileSync(snapshot, temporary);
-  syncFile(temporary);
+  await copySparseFile(snapshot, temporary);
   quarantineStateFile(state);
   renameSync(temporary, state);
   syncDirectory(dirname(state));

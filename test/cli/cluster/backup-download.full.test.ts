@@ -11,6 +11,7 @@ import { verifyBackup } from '../../../src/node/recovery/offline-commands.ts';
 import { YEARLY_TASK } from '../../harness/client.ts';
 import { until } from '../../harness/wait.ts';
 import { startHttpTarget } from '../../node/delivery/http/test-servers.ts';
+import { fakeStatfs } from '../../support/fake-statfs.ts';
 import { CLI_ENTRY, createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const TOKEN = 'token-of-the-backup-test';
@@ -137,4 +138,17 @@ test('a download does not overwrite a file that was created while it ran', async
   const { code, err } = await runCliInProcess(['cluster', 'backup', '--output', file, '--server', url]);
   assert.deepEqual([code, readdirSync(directory), readFileSync(file, 'utf8')], [74, ['a'], 'another backup']);
   assert.match(err, /was not written: it already exists/);
+});
+
+test('a download without room is a storage error, and leaves no file', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  fakeStatfs(t, () => ({ bavail: 0 }));
+  const { url } = await startHttpTarget(t, (_request, response) => {
+    response.writeHead(200, { 'content-type': 'application/vnd.sqlite3' });
+    response.end('SQLite format 3');
+  });
+  const file = join(directory, 'a');
+  const { code, err } = await runCliInProcess(['cluster', 'backup', '--output', file, '--server', url]);
+  assert.deepEqual([code, readdirSync(directory)], [74, []]);
+  assert.match(err, /was not written: no space left/);
 });

@@ -44,12 +44,13 @@ test('a writer that is faster than the copy waits for it, so the WAL stays below
   snapshot.close();
 });
 
-/** A state of 12 MiB. The disk reports the values of `freeMib` in turn, and then repeats the last. */
-function openFilledState(t: TestContext, freeMib: number[], totalBytes = 1e9) {
+/** A state of 12 MiB. Given a list, the disk reports its values in turn, and then repeats the last. */
+function openFilledState(t: TestContext, freeMib: number[] | ((copy: string) => number), totalBytes = 1e9) {
   const directory = temporaryDirectory();
   const { state } = groupPaths(directory);
   const database = openStateFile(state);
-  const readSpace = () => ({ freeBytes: (freeMib.length > 1 ? freeMib.shift() : freeMib[0]) * MIB, totalBytes });
+  const readFreeMib = Array.isArray(freeMib) ? () => (freeMib.length > 1 ? freeMib.shift() : freeMib[0]) : freeMib;
+  const readSpace = (copy: string) => ({ freeBytes: readFreeMib(copy) * MIB, totalBytes });
   const copier = createStateCopier(database, state, readSpace);
   t.after(() => {
     database.close();
@@ -104,4 +105,20 @@ test('a copy that is larger than the reserve leaves half of the reserve free', a
   const { copier, copy } = openFilledState(t, [16.5, 17.5], 1e8);
   await assert.rejects(copier.copyTo(copy, true), /no space left/);
   await copier.copyTo(copy, true);
+});
+
+test('without sparse files, a copy is counted once', async (t) => {
+  const { copier, state, copy } = openFilledState(t, (file) => 20 - statSync(file).size / MIB);
+  await copier.copyTo(copy, true);
+  assert.equal(statSync(copy).size, statSync(state).size);
+});
+
+test('without sparse files, the free pages of a copy do not fill the disk', async (t) => {
+  const { database, copier, copy } = openFilledState(t, (file) => {
+    const freeMib = 5.5 - statSync(file).size / MIB;
+    assert.ok(freeMib > 0, 'the disk is full');
+    return freeMib;
+  });
+  database.exec('DELETE FROM filler');
+  await assert.rejects(copier.copyTo(copy, true), { code: 'ENOSPC' });
 });

@@ -1,4 +1,3 @@
-import { statfs } from 'node:fs/promises';
 import { type Metric, Registry } from '@prometheus-io/client';
 import { Type } from 'typebox';
 import type { Histogram } from '../../../../lib/collections/histogram.ts';
@@ -6,6 +5,7 @@ import type { SchedulerNode } from '../../../../node/api.ts';
 import type { NodeMetrics } from '../../../../node/observability/metrics.ts';
 import type { QueueMetrics } from '../../../../node/observability/queue-metrics.ts';
 import type { WorkerMetrics } from '../../../../node/observability/worker-backlog.ts';
+import { measureDisk } from '../../../../node/recovery/disk-access.ts';
 import { stripCalendarNamespace } from '../../../../schedule/calendars.ts';
 import { type CheckedRoute, defineRoute } from '../../route.ts';
 import { registerProcessMetrics } from './process-metrics.ts';
@@ -387,12 +387,8 @@ const labelQueue = ({ target, namespace, limit, kind, isSlowPath }: QueueMetrics
 
 /** Samples the free disk space. An error yields no sample, so that the scrape does not fail. */
 async function sampleFreeDiskBytes(directory: string): Promise<readonly Sample[]> {
-  try {
-    const { bavail, bsize } = await statfs(directory);
-    return singleSample(bavail * bsize);
-  } catch {
-    return [];
-  }
+  const space = await measureDisk(directory);
+  return space === null ? [] : singleSample(space.freeBytes);
 }
 
 /**
