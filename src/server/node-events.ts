@@ -73,6 +73,7 @@ export function createNodeEventLogger(
     membershipProblemFound: (text) => log.warn(text),
     claimsReclaimed: (count) =>
       log.warn({ executions: count }, 'reclaimed runs that lost or restarted nodes had left unfinished'),
+    leaderDiskFull: (to) => log.warn({ to }, 'the disk is nearly full: transferring leadership to a member with room'),
     statesCompared({ index, hashes, areEqual }) {
       if (areEqual) log.info({ index, hashes }, 'the state hashes match');
       else log.error({ index, hashes }, 'the state hashes differ');

@@ -15,6 +15,9 @@ export const lockPath = (directory: string): string => join(directory, 'lock.db'
 /** Recent elections and lifecycle events, for the debugger. Nothing else depends on this file. */
 export const journalPath = (directory: string): string => join(directory, 'journal');
 
+/** How much disk space the node had recently (`lent-space.ts`). Older versions ignore this file. */
+export const spaceRecordPath = (directory: string): string => join(directory, 'disk-space');
+
 /** The legacy log file, which exists if the node was started in a data directory of the original xcron. */
 export const legacyLogPath = (directory: string): string => join(directory, 'raft.db');
 

@@ -161,6 +161,7 @@ export async function queryEverything(
       results[`keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit);
       results[`later keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit, START_MS + 60_000);
     }
+    results[`sample of ${limit} finished jobs`] = await reads.sampleFinishedJobs(3 * limit, limit);
     results[`finished jobs by ${limit}`] = await readAllPages(
       (after) => reads.listFinishedJobs(after, limit),
       (job) => job,

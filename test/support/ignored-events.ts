@@ -5,6 +5,7 @@ export const IGNORED_EVENTS: Omit<NodeEvents, 'messageDropped' | 'failed'> = {
   healthChanged: () => {},
   roleChanged: () => {},
   claimsReclaimed: () => {},
+  leaderDiskFull: () => {},
   statesCompared: () => {},
   queueBehind: () => {},
   notificationUnsupported: () => {},

@@ -119,8 +119,15 @@ export const clusterStatusSchema = closedObject({
       ),
       size: Type.Optional(Type.String({ description: 'The size limit as it was set: a size, `auto` or `off`.' })),
       size_bytes: Type.Optional(countSchema('The size limit of the state. Absent if there is none.')),
+      disk_limit_bytes: Type.Optional(
+        countSchema(
+          'The size of the state for which the disks have room, and to which `auto` deletes. Absent unless it is below `size_bytes`.',
+        ),
+      ),
       kept_ms: Type.Optional(
-        countSchema('How much finished one-time work is kept. Absent unless the size limit shortens the history.'),
+        countSchema(
+          'How much finished one-time work is kept. Absent unless the size limit or the disk shortens the history.',
+        ),
       ),
     },
     { description: 'The retention settings in effect.' },
@@ -164,6 +171,7 @@ export function toClusterStatusJson(
       ...toRetentionJson(status.retention),
       ...toExtendedRetentionJson(status.retention),
       size_bytes: getLimitBytes(status.retention?.size),
+      disk_limit_bytes: status.diskLimitBytes,
       kept_ms: status.keptHistoryMs,
     },
     members: status.members.map(toMemberJson),

@@ -39,12 +39,14 @@ function formatRetention({ retention }: ClusterStatus): readonly string[] {
   if (retention === undefined) return [];
   const age = retention.age === null ? '' : ` for up to ${orDash(retention.age)}`;
   const jobs = retention.finished_jobs === undefined ? '' : `, finished jobs ${retention.finished_jobs}`;
-  const { finished_http_tasks: httpTasks, size_bytes: limitBytes, kept_ms: keptMs } = retention;
+  const { finished_http_tasks: httpTasks, size_bytes: limitBytes, disk_limit_bytes: diskBytes } = retention;
   const http = httpTasks === undefined ? '' : `, finished HTTP tasks ${httpTasks}`;
   const size = limitBytes === undefined ? '' : `, size limit ${serializeSize(limitBytes)}`;
+  const room = diskBytes === undefined ? '' : ` (room for ${serializeSize(diskBytes)})`;
+  const kept = describeKeptHistory(retention);
   return [
-    `retention: ${orDash(retention.runs)} runs per task${age}, dead letters ${orDash(retention.dead_letters)}, finished tasks ${orDash(retention.finished_tasks)}${jobs}${http}${size}`,
-    ...(limitBytes === undefined || keptMs === undefined ? [] : [describeKeptHistory(limitBytes, keptMs)]),
+    `retention: ${orDash(retention.runs)} runs per task${age}, dead letters ${orDash(retention.dead_letters)}, finished tasks ${orDash(retention.finished_tasks)}${jobs}${http}${size}${room}`,
+    ...(kept === null ? [] : [kept]),
   ];
 }
 

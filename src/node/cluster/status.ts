@@ -44,6 +44,8 @@ export interface ClusterStatus {
   readonly targets?: Readonly<Record<string, TargetSettings>>;
   /** The retention settings that an operator has set. Absent if there are none. */
   readonly retention?: RetentionSettings;
+  /** The size of the state for which the disks have room. Absent unless it is below the size limit. */
+  readonly diskLimitBytes?: number;
   /** How far back the history is complete. Absent unless the size limit shortens it. */
   readonly keptHistoryMs?: number;
   /** Quotas by namespace. Absent if there are none. */
@@ -79,6 +81,7 @@ export function buildClusterStatus(
   const { term, leader } = core.role.context;
   const role = roleOf(core.role);
   const keptHistoryMs = getKeptHistoryMs(meta().shortenedHistory, nowMs);
+  const { diskLimitBytes } = peerStatuses;
   const problems = meta().problems?.items.filter(({ endedAtMs }) => endedAtMs === null) ?? [];
   return {
     clusterId: identity.clusterId,
@@ -93,6 +96,7 @@ export function buildClusterStatus(
     ...(limits === undefined ? {} : { limits }),
     ...(targets === undefined ? {} : { targets }),
     ...(retention === undefined ? {} : { retention }),
+    ...(diskLimitBytes === undefined ? {} : { diskLimitBytes }),
     ...(keptHistoryMs === undefined ? {} : { keptHistoryMs }),
     ...(quotas === undefined ? {} : { quotas }),
     ...(pausedJobs === undefined ? {} : { pausedJobs }),
@@ -152,6 +156,7 @@ interface PeerStatusesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
   /** The limit that this node advertises to the leader, if any. */
   readonly inFlight?: InFlightLimit | undefined;
   readonly readHost?: (() => HostStatus | null) | undefined;
+  readonly readDiskLimit?: () => number | undefined;
   readonly readCheckpoint?: () => CheckpointHash | undefined;
   /** Unless `isUrgent` is set, the message waits for the next batch. */
   readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;
@@ -176,6 +181,7 @@ export class PeerStatusTracker {
   readonly #urls = new Map<MemberId, string>();
   readonly #hosts = new Map<MemberId, { readonly host: HostStatus; readonly atMs: number }>();
   #leaderReport: { readonly by: MemberId; readonly atMs: number; readonly all: readonly PeerStatus[] } | null = null;
+  #reportedDiskLimitBytes: number | undefined;
   #nextSendAtMs = 0;
   /** The last term whose leader was sent this node's limit. */
   #advertisedTerm: number | null = null;
@@ -210,7 +216,7 @@ export class PeerStatusTracker {
       send(remoteLeader, toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, ...status }), isUrgent);
     } else if (core.leading !== null) {
       const members = allMemberIds(core.configuration).map((member) => this.get(member));
-      const message = toSizedRpcMessage({ kind: RPC_KINDS.peerStatuses, members });
+      const message = toSizedRpcMessage({ kind: RPC_KINDS.peerStatuses, members, diskLimitBytes: this.diskLimitBytes });
       for (const peer of core.leading.peers.keys()) send(peer, message, false);
     }
   }
@@ -233,10 +239,17 @@ export class PeerStatusTracker {
     return report && this.#options.clock.monotonicMs() - report.atMs < PEER_STATUS_TTL_MS ? report.host : null;
   }
 
-  handleLeaderReport(from: MemberId, all: readonly PeerStatus[]): void {
+  /** Only the leader knows all disks. */
+  get diskLimitBytes(): number | undefined {
+    const { core, readDiskLimit } = this.#options;
+    return core.leading === null ? this.#reportedDiskLimitBytes : readDiskLimit?.();
+  }
+
+  handleLeaderReport(from: MemberId, all: readonly PeerStatus[], diskLimitBytes?: number): void {
     const { core, leadership, clock } = this.#options;
     if (from !== leadership.remoteLeader) return;
     this.#leaderReport = { by: from, atMs: clock.monotonicMs(), all };
+    this.#reportedDiskLimitBytes = diskLimitBytes;
     const own = all.find(({ member }) => member === core.self);
     // Until this node has acknowledged an entry, the leader's `lagMs` only measures the time since its election.
     if (own?.matchIndex && own.lagMs !== null) leadership.recordContact(own.lagMs);

@@ -25,6 +25,8 @@ interface ComparisonReport {
 /** The events that the leader and its background services report to the operator. */
 export interface LeaderEvents {
   claimsReclaimed(count: number): void;
+  /** The leader's disk has no room for new work, so it transfers its leadership to a member with room. */
+  leaderDiskFull(successor: string): void;
   /** The oldest run of a queue is `ageMs` overdue. The leader reports at most one queue a minute. */
   queueBehind(queue: QueueStats, ageMs: number): void;
   /** The leader has recorded which targets went down and which recovered. */

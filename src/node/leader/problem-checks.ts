@@ -1,9 +1,7 @@
-import { DAY_MS, HOUR_MS } from '../../lib/base/time-units.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import { findLastCalendarDate } from '../../schedule/calendar-content.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
 import type { CheckOutcome } from '../../tasks/cluster/problems.ts';
-import type { StateMeta } from '../../tasks/entities.ts';
-import { getKeptHistoryMs } from '../../tasks/retention/size-limit.ts';
 import type { HostStatus } from '../rpc/messages.ts';
 
 /** The thresholds and texts of cluster problems. A text changes rarely, because each change is a log entry. */
@@ -38,14 +36,6 @@ export function checkFiles(nodeId: string, host: HostStatus | null): CheckOutcom
   if (host === null) return { state: 'unknown' };
   if (host.refusedFiles === undefined) return { state: 'ok' };
   return { state: 'failed', text: `Node ${nodeId} refuses its new files: ${host.refusedFiles}` };
-}
-
-export function checkHistory({ shortenedHistory }: StateMeta, nowMs: number): CheckOutcome {
-  if ((getKeptHistoryMs(shortenedHistory, nowMs) ?? HOUR_MS) >= HOUR_MS) return { state: 'ok' };
-  const text =
-    'The size limit keeps less than an hour of finished one-time work: enlarge the disks and run ' +
-    '"xcron cluster set-retention --size auto", or choose a shorter --finished-jobs and --finished-http-tasks';
-  return { state: 'failed', text };
 }
 
 export function checkCalendar(qualifiedName: string, stored: string, nowMs: number): CheckOutcome {

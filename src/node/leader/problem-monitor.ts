@@ -13,19 +13,13 @@ import type { TaskId } from '../../tasks/task.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { HostStatus, PeerStatus } from '../rpc/messages.ts';
-import { checkDisk } from './disk-problem.ts';
-import {
-  checkCalendar,
-  checkCertificate,
-  checkContact,
-  checkFiles,
-  checkHistory,
-  reportOtherCluster,
-} from './problem-checks.ts';
+import { checkDisk, checkHistory, type DiskProblemSource } from './disk-problem.ts';
+import { checkCalendar, checkCertificate, checkContact, checkFiles, reportOtherCluster } from './problem-checks.ts';
 import type { LeaderService } from './service-runner.ts';
 
 interface ProblemMonitorOptions
   extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'replica' | 'clock' | 'projection'> {
+  readonly disks: DiskProblemSource['disks'];
   readonly recipient: NotificationRecipient | null;
   readonly dashboardUrl?: (() => string | null) | null | undefined;
   readonly onUnsupported: (subject: string) => void;
@@ -64,13 +58,14 @@ export class ProblemMonitor implements LeaderService {
     const { identity, core, meta, replica, clock, recipient, checkpointer, checkBackups, taskIdAt } = this.#options;
     const calendars = await this.#checkCalendars();
     const members = await Promise.all(core.configuration.members.map((member) => this.#checkMember(member)));
+    const history = await checkHistory(this.#options, clock.nowMs());
     const backups = checkBackups?.();
     if (signal.aborted || backups === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.problems) return;
     const checks: readonly ProblemCheck[] = [
       ...members.flat(),
       ...this.#checkOtherClusters(),
       ...checkpointer.check(),
-      { kind: 'history_short', subject: null, ...checkHistory(meta(), clock.nowMs()) },
+      { kind: 'history_short', subject: null, ...history },
       ...(backups ?? []),
       ...calendars,
     ];
@@ -105,7 +100,7 @@ export class ProblemMonitor implements LeaderService {
   }
 
   async #checkMember(member: Member): Promise<readonly ProblemCheck[]> {
-    const { core, meta, clock, projection, peerStatuses, isAlive } = this.#options;
+    const { core, meta, clock, peerStatuses, isAlive } = this.#options;
     const { nodeId: subject } = member;
     const id = memberIdOf(member);
     const host = peerStatuses.hostOf(id);
@@ -117,7 +112,7 @@ export class ProblemMonitor implements LeaderService {
       {
         kind: 'disk_nearly_full',
         subject,
-        ...(await checkDisk(subject, host?.disk ?? null, wasFull === true, projection)),
+        ...(await checkDisk(subject, host?.disk ?? null, wasFull === true, this.#options)),
       },
       { kind: 'certificate_expiring', subject, ...checkCertificate(subject, host, clock.nowMs()) },
       { kind: 'files_refused', subject, ...checkFiles(subject, canReportFiles ? host : null) },

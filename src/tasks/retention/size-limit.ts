@@ -58,5 +58,23 @@ export const getKeptHistoryMs = (shortened: ShortenedHistory | undefined, nowMs:
     ? Math.floor(nowMs - shortened.throughMs)
     : undefined;
 
-export const describeKeptHistory = (limitBytes: number, keptMs: number): string =>
-  `The size limit of ${serializeSize(limitBytes)} keeps ${formatWaitDuration(keptMs)} of finished one-time work`;
+/** Rounds a varying size to two digits, and to whole megabytes. */
+export const roundSize = (bytes: number): number =>
+  Math.ceil(Number(bytes.toPrecision(2)) / UNIT_BYTES.MB) * UNIT_BYTES.MB;
+
+interface SizeStatus {
+  readonly size?: string;
+  readonly size_bytes?: number;
+  readonly disk_limit_bytes?: number;
+  readonly kept_ms?: number;
+}
+
+/** Returns null unless history is deleted early. */
+export function describeKeptHistory({ size, size_bytes, disk_limit_bytes, kept_ms }: SizeStatus = {}): string | null {
+  if (size_bytes === undefined || kept_ms === undefined) return null;
+  const cause =
+    size === 'auto' && disk_limit_bytes !== undefined
+      ? `The disks have room for a state of ${serializeSize(disk_limit_bytes)}, which`
+      : `The size limit of ${serializeSize(size_bytes)}`;
+  return `${cause} keeps ${formatWaitDuration(kept_ms)} of finished one-time work`;
+}

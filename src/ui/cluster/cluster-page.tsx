@@ -121,7 +121,7 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
   const mayOperate = useHasRole('operator');
   const isWithoutLeader = isLeaderless(useLastKnownStatus());
   const unresponsive = listUnresponsiveNodeIds(cluster.members);
-  const { size_bytes: limitBytes, kept_ms: keptMs } = cluster.retention;
+  const keptHistory = describeKeptHistory(cluster.retention);
   return (
     <>
       {cluster.ready || (cluster.leader_id === null && !isWithoutLeader) ? null : (
@@ -143,9 +143,9 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
         </Alert>
       ) : null}
       <ClusterProblems cluster={cluster} />
-      {limitBytes === undefined || keptMs === undefined ? null : (
+      {keptHistory === null ? null : (
         <Alert kind="quiet" title="History is deleted early">
-          {describeKeptHistory(limitBytes, keptMs)}.
+          {keptHistory}.
         </Alert>
       )}
       {cluster.scheduling === 'paused' ? (

@@ -20,6 +20,7 @@ import { startWorkload } from './workload.ts';
  *
  *   --work jobs|createTask, --nodes 1|3   nothing may warn or refuse. Three nodes change their leader halfway
  *   --size off --until refusal|warning    fills the disk that far, and then deletes the history, which must be enough
+ *   --backlog                             the worker is away until jobs are refused, and the node must recover by itself
  *   --total MB, --rate MB_PER_SECOND, --payload KB
  */
 const { values } = parseArgs({
@@ -27,6 +28,7 @@ const { values } = parseArgs({
     work: { type: 'string', default: 'jobs' },
     nodes: { type: 'string', default: '1' },
     size: { type: 'string' },
+    backlog: { type: 'boolean' },
     until: { type: 'string', default: 'refusal' },
     total: { type: 'string', default: '5000' },
     rate: { type: 'string', default: '1.9' },
@@ -34,6 +36,7 @@ const { values } = parseArgs({
   },
 });
 assert.ok(values.work === 'jobs' || values.work === 'createTask', '--work is jobs or createTask');
+const fillsDisk = values.size === 'off' || values.backlog === true;
 const payloadBytes = Number(values.payload) * 1e3;
 const calls = Math.ceil((Number(values.total) * 1e6) / payloadBytes);
 const intervalMs = payloadBytes / (Number(values.rate) * 1e3);
@@ -104,13 +107,13 @@ async function sendSteadily(): Promise<void> {
     await Promise.all([workload.send(), sleep(Math.max(0, nextAtMs - Date.now())), isHalfway && changeLeader()]);
     if (call % Math.ceil(5_000 / intervalMs) !== 0) continue;
     const { warning } = await observe();
-    if (values.size !== 'off') assert.deepEqual([warning, totals.refused], [undefined, 0]);
+    if (!fillsDisk) assert.deepEqual([warning, totals.refused], [undefined, 0]);
     if (warning === undefined) continue;
     // A problem is notified once it has lasted a minute.
     const isLasting = Date.now() - Date.parse(warning.since) > 60_000;
     if (values.until === 'warning' ? isLasting : totals.refused * intervalMs > 30_000) return;
   }
-  assert.notEqual(values.size, 'off', `there was no ${values.until}`);
+  assert.ok(!fillsDisk, `there was no ${values.until}`);
 }
 
 async function deleteHistory(): Promise<void> {
@@ -119,6 +122,14 @@ async function deleteHistory(): Promise<void> {
     const { warning, logMb } = await observe();
     return warning === undefined && logMb < 10;
   });
+  const { accepted } = totals;
+  await workload.send();
+  assert.equal(totals.accepted, accepted + 1);
+}
+
+async function finishBacklog(): Promise<void> {
+  workload.startWorker();
+  await waitUntil('the warning has ended', async () => (await observe()).warning === undefined);
   const { accepted } = totals;
   await workload.send();
   assert.equal(totals.accepted, accepted + 1);
@@ -146,7 +157,9 @@ async function compareHashes(): Promise<void> {
 
 try {
   if (values.size !== undefined) await operate('set-retention', { size: values.size });
+  if (!values.backlog) workload.startWorker();
   await sendSteadily();
+  if (values.backlog) await finishBacklog();
   if (values.size === 'off') await deleteHistory();
   const endMs = Date.now();
   await waitUntil('all accepted work has run', () => workload.countCompleted() >= totals.accepted);

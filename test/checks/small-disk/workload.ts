@@ -31,10 +31,13 @@ export async function startWorkload(url: string, work: 'jobs' | 'createTask', pa
       for (const { headers } of jobs) completed.add(headers['xcron-task-id']);
     }
   }
-  const worker = runWorker();
+  let worker: Promise<void> | undefined;
 
   return {
     totals,
+    startWorker(): void {
+      worker ??= runWorker();
+    },
     countCompleted: () => completed.size,
     /** Counts the seconds from the schedule's first run until `endMs` that had no callback. */
     countMissed(endMs: number): number {
@@ -58,9 +61,9 @@ export async function startWorkload(url: string, work: 'jobs' | 'createTask', pa
         assert.ok(totals.unavailable < 20, 'more calls failed than a change of leader explains');
       }
     },
-    stop(): Promise<void> {
+    async stop(): Promise<void> {
       isWorking = false;
-      return worker;
+      await worker;
     },
   };
 }

@@ -28,8 +28,8 @@ const KINDS = {
 } as const;
 type Kind = keyof typeof KINDS;
 const TASKS_PER_KIND = 3;
-/** The protected tasks alone exceed the limit. */
-const BODY = { job: 'send', data: 'x'.repeat(90_000) };
+/** The protected tasks alone exceed the limit, and one task exceeds the tenth that history keeps. */
+const BODY = { job: 'send', data: 'x'.repeat(101_000) };
 const FAULTS_MS = 120_000;
 const SETTLE_MS = 120_000;
 

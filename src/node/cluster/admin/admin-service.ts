@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type Clock, sleep } from '../../../lib/base/clock.ts';
 import { featureLevelOf } from '../../../raft/membership.ts';
-import { memberIdOf } from '../../../raft/quorum.ts';
+import { allVoters, memberIdOf } from '../../../raft/quorum.ts';
 import { extractNodeId, type LogIndex, type Member, type MemberId } from '../../../raft/types.ts';
 import { stripCalendarEvents } from '../../../schedule/calendar-content.ts';
 import {
@@ -58,6 +58,8 @@ export interface AdminServiceOptions extends OperationResultRecorderOptions {
 
 /** The level of an empty log, and of a cluster with an older founder until its leader knows all members' levels. */
 const NEW_CLUSTER_LEVEL = 1;
+const DISK_REPORTS_TIMEOUT_MS = 5_000;
+const DISK_REPORTS_POLL_INTERVAL_MS = 100;
 
 const featureLevelTooLow = (level: number): OperationOutcome => ({
   outcome: 'refused',
@@ -262,6 +264,7 @@ export class AdminService {
     const { replica, meta } = this.#options;
     const refusal = await this.#checkFeatureLevel(requiredFeatureLevel(requested));
     if (refusal !== null) return { respond: async () => refusal };
+    if (requested.type === 'set-retention' && requested.changes.size?.kind === 'auto') await this.#waitForDisks();
     // After the barrier, all previously acknowledged writes are applied. A follower could pass the barrier too, but
     // only the leader knows which nodes are alive.
     const isFresh = await replica.readBarrier();
@@ -327,6 +330,15 @@ export class AdminService {
       }
       await sleep(clock, FEATURE_LEVEL_POLL_INTERVAL_MS);
     }
+  }
+
+  /** After a start or an election, the voters need a moment to report their disks to the leader. */
+  async #waitForDisks(): Promise<void> {
+    const { replica, clock, diskBytesOf } = this.#options;
+    const untilMs = clock.monotonicMs() + DISK_REPORTS_TIMEOUT_MS;
+    const isMissing = (): boolean => allVoters(replica.core.voters).some((voter) => diskBytesOf(voter) === null);
+    while (replica.isLeading && isMissing() && clock.monotonicMs() < untilMs)
+      await sleep(clock, DISK_REPORTS_POLL_INTERVAL_MS);
   }
 
   /** A leadership transfer may have elected this node, in which case the retried request has come back to it. */

@@ -286,7 +286,7 @@ export const SETTING_OPERATIONS = {
             type: 'string',
             pattern: SIZE_LIMIT_PATTERN,
             description:
-              "a size from 1MB to 1000TB, such as 500MB or 2GiB, or auto or off. It has no default to restore. While the state is larger, the oldest finished one-time work is deleted early. `auto` stores a sixth of the smallest voter's disk.",
+              "a size from 1MB to 1000TB, such as 500MB or 2GiB, or auto or off. It has no default to restore. While the state is larger, the oldest finished one-time work is deleted early. `auto` stores a sixth of the smallest voter's disk, and deletes sooner if the disks have less room.",
           },
           usage: '--size <SIZE>',
           help: 'size of the state above which finished one-time work is deleted early, such as 2GB, "auto" or "off"',
@@ -368,7 +368,7 @@ function validateAutoSize(
     if (diskBytes === null)
       return refuse(
         'operation_refused',
-        `${voter.nodeId} has not reported the size of its disk: try again once it has run for a few seconds, or set a size such as 2GB`,
+        `${voter.nodeId} has not reported the size of its disk: start it if it is not running, or set a size such as 2GB`,
       );
     disks.push(diskBytes);
   }
