@@ -19,13 +19,15 @@ export class SpaceRecordFile {
     this.#path = path;
   }
 
-  /** Returns null if the file is missing or corrupt. */
-  async read(): Promise<SpaceRecord | null> {
+  /** Returns null if the file is missing or corrupt. The directory may have moved to a smaller disk since. */
+  async read(totalBytes: number): Promise<SpaceRecord | null> {
     const fields = parseChecksummedJson(await readFile(this.#path, 'utf8').catch(() => ''));
     const isValid = ['periodStartMs', 'bytes', 'previousBytes', 'loadBytes'].every((name) =>
       Number.isFinite(fields?.[name]),
     );
-    return isValid ? (fields as unknown as SpaceRecord) : null;
+    if (!isValid) return null;
+    const { bytes, previousBytes, ...rest } = fields as unknown as SpaceRecord;
+    return { ...rest, bytes: Math.min(bytes, totalBytes), previousBytes: Math.min(previousBytes, totalBytes) };
   }
 
   saveIfChanged(record: SpaceRecord): void {

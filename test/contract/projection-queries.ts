@@ -161,7 +161,8 @@ export async function queryEverything(
       results[`keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit);
       results[`later keys ${beforeMs}, ${limit}`] = await reads.keysExpiredBefore(beforeMs, limit, START_MS + 60_000);
     }
-    results[`sample of ${limit} finished jobs`] = await reads.sampleFinishedJobs(3 * limit, limit);
+    for (const after of [null, ...taskIds.slice(0, 2)])
+      results[`sample of ${limit} jobs after ${after}`] = await reads.sampleFinishedJobs(after, 3 * limit, limit);
     results[`finished jobs by ${limit}`] = await readAllPages(
       (after) => reads.listFinishedJobs(after, limit),
       (job) => job,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
-import { judgeDisk } from '../../src/store/disk-rule.ts';
+import { isBetterLeader, judgeDisk } from '../../src/store/disk-rule.ts';
 import { createDisk } from '../support/disk-status.ts';
 import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 import { DiskModel } from './disk-model.ts';
@@ -89,4 +89,15 @@ test('only with auto is a disk full, and every disk keeps its reserve', () => {
 
 test('an empty node on a disk of 500 GB with 3 GB free is ok', () => {
   assert.equal(gradeOf({ total: 500_000, other: 497_000, state: 1, log: 17 }, { isAuto: true }), 'ok');
+});
+
+test('a member on 0.6.0 is never full, because its shortage may be recent', () => {
+  const { lentBytes: _, ...released } = createDisk({ state: 300 });
+  assert.equal(judgeDisk(released, { unfinishedTasks: 0, isAuto: true }).grade, 'short');
+});
+
+test('the copy of a backup does not move the leadership to an equal disk', () => {
+  const leader = createDisk({ state: 285, temporary: 285 });
+  assert.equal(isBetterLeader(createDisk({ state: 285 }), leader, { unfinishedTasks: 0 }), false);
+  assert.equal(isBetterLeader(createDisk({ state: 285, total: 2_000 }), leader, { unfinishedTasks: 0 }), true);
 });

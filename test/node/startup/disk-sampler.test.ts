@@ -19,11 +19,11 @@ function setUp(t: TestContext) {
     space.bavail = freeMb;
     const projection = { counts: EMPTY_COUNTS, readUsedBytes: async () => 1e8 };
     const sampler = createDiskSampler(directory, projection, new Set(), { nowMs: () => hour * 3_600_000 });
-    await waitFor(() => sampler.sample()?.lentBytes < 2e9, 'no complete sample');
+    await waitFor(() => sampler.sample()?.lentBytes < space.blocks * 1e6, 'no complete sample');
     await sampler.close();
     return sampler.sample().lentBytes / 1e6;
   }
-  return { directory, run };
+  return { directory, space, run };
 }
 
 test('lent space survives restarts, which do not prolong it', async (t) => {
@@ -41,4 +41,11 @@ test('without an intact record, space counts as lent only if no snapshot fits', 
       writeFileSync(spaceRecordPath(directory), text);
       assert.equal(await run(0, freeMb), freeMb === 300 ? 0 : 1_880);
     }
+});
+
+test('a directory that has moved lends no more than its new disk has', async (t) => {
+  const { space, run } = setUp(t);
+  await run(0, 900);
+  space.blocks = 310;
+  assert.equal(await run(0, 300), 10);
 });
