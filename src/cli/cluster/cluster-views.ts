@@ -42,7 +42,7 @@ function formatRetention({ retention }: ClusterStatus): readonly string[] {
   const { finished_http_tasks: httpTasks, size_bytes: limitBytes, disk_limit_bytes: diskBytes } = retention;
   const http = httpTasks === undefined ? '' : `, finished HTTP tasks ${httpTasks}`;
   const size = limitBytes === undefined ? '' : `, size limit ${serializeSize(limitBytes)}`;
-  const room = diskBytes === undefined ? '' : ` (room for ${serializeSize(diskBytes)})`;
+  const room = diskBytes === undefined ? '' : ` (the disks have room for ${serializeSize(diskBytes)})`;
   const kept = describeKeptHistory(retention);
   return [
     `retention: ${orDash(retention.runs)} runs per task${age}, dead letters ${orDash(retention.dead_letters)}, finished tasks ${orDash(retention.finished_tasks)}${jobs}${http}${size}${room}`,

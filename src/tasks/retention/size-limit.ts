@@ -74,7 +74,7 @@ export function describeKeptHistory({ size, size_bytes, disk_limit_bytes, kept_m
   if (size_bytes === undefined || kept_ms === undefined) return null;
   const cause =
     size === 'auto' && disk_limit_bytes !== undefined
-      ? `The disks have room for a state of ${serializeSize(disk_limit_bytes)}, which`
+      ? `The disks have room for a state of ${serializeSize(disk_limit_bytes)}. xcron currently`
       : `The size limit of ${serializeSize(size_bytes)}`;
   return `${cause} keeps ${formatWaitDuration(kept_ms)} of finished one-time work`;
 }

@@ -107,7 +107,10 @@ test('only auto deletes below its limit, and only if a quorum reports a lasting 
   // A follower learns the cause from the leader.
   await operate('transfer', {});
   await setDisks([], 3_000);
-  assert.match(describeKeptHistory((await status()).retention), /^The disks have room for a state of 2MB, which keeps/);
+  assert.match(
+    describeKeptHistory((await status()).retention),
+    /^The disks have room for a state of 2MB\. xcron currently keeps/,
+  );
 });
 
 test('history keeps a tenth of the limit beside unfinished tasks that exceed it', async (t) => {
