@@ -33,7 +33,8 @@ export function validateMessage(core: RaftCore, message: Message): string | null
       if (![message.round, message.durableIndex, message.appliedIndex, message.featureLevel].every(isCount)) {
         return 'an index that is not a whole number';
       }
-      return message.term === core.role.context.term && message.round > core.round
+      // A restarted leader keeps its term, and can still get responses to the rounds of its previous process.
+      return message.term === core.role.context.term && core.leading !== null && message.round > core.round
         ? 'responds to a heartbeat that was never sent'
         : null;
     case 'vote':

@@ -351,3 +351,12 @@ test('a joining node adopts the cluster’s term however high it is', () => {
   inject(cluster, 'n2', 'n1', TERM_JUMP_MAX, heartbeat(1, 0));
   assert.equal(coreOf(getNode(cluster, 'n2')).role.context.term, TERM_JUMP_MAX);
 });
+
+test('a restarted leader ignores a late response to its previous process without a warning', () => {
+  const { cluster, node } = setUpInRole('leader');
+  startNode(node);
+  assert.equal(coreOf(node).role.context.term, 4);
+  const response = { type: 'heartbeat-answer', round: 1, durableIndex: 0, appliedIndex: 0, featureLevel: 1 };
+  const late = { ...response, from: memberOf('n2'), to: node.id, term: 4, recovering: false } as Message;
+  assert.deepEqual(stepNode(cluster, node, { type: 'receive', messages: [late] }), []);
+});

@@ -95,7 +95,6 @@ export async function simulateSizeLimit(seed: number): Promise<readonly string[]
   while (cluster.sent.length === 0 && violations.length === 0) await clock.advance(100);
   for (const node of cluster.nodes().filter(({ nodeId }) => nodeId === cluster.sent[0]?.nodeId)) {
     node.kill();
-    await clock.advance(100);
     cluster.restart(node.nodeId);
   }
   cluster.setTargetStatus(({ url }) => (url.includes('failed') ? 400 : 200));
