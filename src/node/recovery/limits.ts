@@ -2,12 +2,12 @@
 
 /** The chunk size of a state transfer. Chunks share the connection with Raft messages and must not delay them. */
 export const STATE_CHUNK_BYTES = 64 * 1_024;
-/**
- * Without a response, a member that fetches a state retries after STATE_TRANSFER_RETRY_MS, and switches to another
- * member after STATE_TRANSFER_TIMEOUT_MS.
- */
+/** The shortest wait for a chunk. The wait doubles with each retry, and follows the time that a chunk takes. */
 export const STATE_TRANSFER_RETRY_MS = 500;
-export const STATE_TRANSFER_TIMEOUT_MS = 3_000;
+export const STATE_TRANSFER_RETRY_MS_MAX = 15_000;
+/** A fetch switches to another member after this many unanswered requests: at first, and once it has had a response. */
+export const STATE_TRANSFER_FIRST_TRIES = 3;
+export const STATE_TRANSFER_LATER_TRIES = 5;
 /** How often a state repair checks whether it can continue. */
 export const STATE_REPAIR_POLL_INTERVAL_MS = 20;
 /**

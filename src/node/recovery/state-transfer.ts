@@ -14,8 +14,10 @@ import { RPC_KINDS, type RpcMessage, type StateChunkRequest, type StateChunkResp
 import {
   STATE_CHUNK_BYTES,
   STATE_COPY_RETRY_MS,
+  STATE_TRANSFER_FIRST_TRIES,
+  STATE_TRANSFER_LATER_TRIES,
   STATE_TRANSFER_RETRY_MS,
-  STATE_TRANSFER_TIMEOUT_MS,
+  STATE_TRANSFER_RETRY_MS_MAX,
 } from './limits.ts';
 
 interface StateFetcherOptions {
@@ -81,11 +83,21 @@ export class StateFetcher {
     const { clock } = this.#options;
     let snapshotId: string | null = null;
     let offset = 0;
-    let lastResponseAtMs = clock.monotonicMs();
-    while (!signal.aborted && clock.monotonicMs() - lastResponseAtMs < STATE_TRANSFER_TIMEOUT_MS) {
-      const response = await this.#request(from, { kind: RPC_KINDS.stateChunkRequest, snapshotId, offset, fromIndex });
-      if (response === null || signal.aborted) continue;
-      lastResponseAtMs = clock.monotonicMs();
+    let timeoutMs = STATE_TRANSFER_RETRY_MS;
+    let triesLeft = STATE_TRANSFER_FIRST_TRIES;
+    while (!signal.aborted && triesLeft > 0) {
+      const request: StateChunkRequest = { kind: RPC_KINDS.stateChunkRequest, snapshotId, offset, fromIndex };
+      const sentAtMs = clock.monotonicMs();
+      const response = await this.#request(from, request, Math.min(timeoutMs, STATE_TRANSFER_RETRY_MS_MAX), signal);
+      if (response === null || signal.aborted) {
+        triesLeft -= 1;
+        timeoutMs *= 2;
+        continue;
+      }
+      // The response to a repeated request does not show the round-trip time (Karn's algorithm).
+      if (triesLeft === STATE_TRANSFER_LATER_TRIES)
+        timeoutMs = Math.max(STATE_TRANSFER_RETRY_MS, 2 * (clock.monotonicMs() - sentAtMs));
+      triesLeft = STATE_TRANSFER_LATER_TRIES;
       if (response.piece === null) {
         await sleep(clock, STATE_TRANSFER_RETRY_MS, signal);
         continue;
@@ -98,20 +110,31 @@ export class StateFetcher {
     return null;
   }
 
-  /** Sends one request. Resolves to null on timeout. */
-  #request(member: MemberId, message: RpcMessage): Promise<StateChunkResponse | null> {
+  /** Sends one request. Resolves to null on timeout or abort. */
+  #request(
+    member: MemberId,
+    request: StateChunkRequest,
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<StateChunkResponse | null> {
     const { send, clock } = this.#options;
     return new Promise((resolve) => {
-      const timer = clock.setTimer(STATE_TRANSFER_RETRY_MS, () => settle(null));
+      const giveUp = (): void => settle(null);
+      const timer = clock.setTimer(timeoutMs, giveUp);
+      signal.addEventListener('abort', giveUp);
       const settle = (response: StateChunkResponse | null): void => {
         timer.cancel();
+        signal.removeEventListener('abort', giveUp);
         this.#onResponse = null;
         resolve(response);
       };
       this.#onResponse = (from, response) => {
-        if (from === member) settle(response);
+        // If a late duplicate caused another request, every further chunk would be sent twice.
+        const { piece } = response;
+        const isDuplicate = piece?.head.snapshotId === request.snapshotId && piece.offset !== request.offset;
+        if (from === member && !isDuplicate) settle(response);
       };
-      send(member, message);
+      send(member, request);
     });
   }
 }
