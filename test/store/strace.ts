@@ -23,7 +23,7 @@ interface TraceOptions {
 const TRACED_SYSCALLS = 'fsync,fdatasync,write,pwrite64,rename,unlink,ftruncate';
 
 /** Runs a TypeScript file as a process under strace. */
-function traceProcess(
+export function traceProcess(
   script: string,
   args: readonly string[],
   tracePath: string,

@@ -6,12 +6,9 @@ import Database from 'better-sqlite3';
 import { toChecksummedJson } from '../../../src/store/checksummed-json.ts';
 import { LOG_FORMAT_VERSION } from '../../../src/store/log/log-rows.ts';
 import { type LogStore, StorageRefused } from '../../../src/store/log/log-store.ts';
+import { COMPACT_BATCH_BYTES } from '../../../src/store/log/log-writer.ts';
 import { assertDurable, WAL_PREALLOCATED_BYTES } from '../../../src/store/log/sqlite-log-file.ts';
-import {
-  COMPACT_BATCH_BYTES,
-  READ_ENTRIES_MAX,
-  WAL_CHECKPOINT_THRESHOLD_FRAMES,
-} from '../../../src/store/log/sqlite-log-store.ts';
+import { READ_ENTRIES_MAX, WAL_CHECKPOINT_THRESHOLD_FRAMES } from '../../../src/store/log/sqlite-log-store.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { logEntries, logEntry, logStoreContract } from '../../contract/log-store.ts';
 import { openLog, removeDirectory, temporaryDirectory } from '../log-directory.ts';
