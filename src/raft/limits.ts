@@ -15,6 +15,7 @@ export const RECENT_BYTES_MAX = 4 * 1_024 * 1_024;
 export const RECENT_ENTRIES_MAX = 8_192;
 
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1_024;
+export const SNAPSHOT_CHUNK_BYTES_MIN = 16 * 1_024;
 export const SNAPSHOT_CHUNKS_IN_FLIGHT = 2;
 
 /** Maximum reads waiting for ReadIndex confirmation. Further reads are rejected. */
