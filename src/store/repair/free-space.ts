@@ -46,13 +46,20 @@ export function freeDiskSpace(directory: string, instance: InstanceId): void {
     }
     for (const file of [paths.partialHeader, paths.partial, paths.snapshot]) rmSync(file, { force: true });
     const log = inspectLogAfter(state, directory, instance);
-    rewriteLog(paths, {
-      instance,
-      hardState: log.hardState,
-      base: readBaseAt(paths.log, log.base, state.index),
-      throughIndex: log.tail.index,
-      lostTail: () => log.lostTail,
-    });
+    const base = readBaseAt(paths.log, log.base, state.index);
+    const { hardState, tail } = log;
+    try {
+      rewriteLog(paths, { instance, hardState, base, throughIndex: tail.index, lostTail: () => log.lostTail });
+    } catch (error) {
+      if (!(error instanceof Database.SqliteError && error.code === 'SQLITE_FULL')) throw error;
+      // The WALs leave this room, unless other files took it after the node had stopped. Pages can be half empty.
+      const megabytes = Math.ceil((2 * (tail.endBytes - base.endBytes)) / 1e6) + 1;
+      throw new StorageRefused(
+        'io',
+        'there is no room to copy the newest log entries, which state.db lacks',
+        `Move or delete ${megabytes} MB of other files, and repeat this command. No task is lost.`,
+      );
+    }
     finishLogReplacement(paths);
   } finally {
     lock.release();
