@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { defineJob, JobFailedError, type JobRun, SnoozeError } from '../../src/client/client.ts';
 import { describeError } from '../../src/client/worker/handler-error.ts';
 import { movableClock, type NodeOptions, startNode } from '../../src/embedded/embedded.ts';
-import { formatSecretReference } from '../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { formatSecretReference } from '../../src/tasks/callbacks/redact-secrets.ts';
 import { until } from '../harness/wait.ts';
 
 const SECRET = 'zq7-a-secret-that-is-long-enough-to-be-cut-in-its-middle';

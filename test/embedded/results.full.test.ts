@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { systemClock } from '../../src/lib/base/clock.ts';
-import { formatSecretReference } from '../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { formatSecretReference } from '../../src/tasks/callbacks/redact-secrets.ts';
 import { RESULT_BYTES_MAX } from '../../src/tasks/limits.ts';
 import { until } from '../harness/wait.ts';
 

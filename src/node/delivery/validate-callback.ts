@@ -1,5 +1,6 @@
 import { type Clock, systemClock } from '../../lib/base/clock.ts';
 import { ok, refused } from '../../lib/base/result.ts';
+import { SECRET_REFERENCE_PREFIX } from '../../tasks/callbacks/redact-secrets.ts';
 import type { FieldValidators } from '../../tasks/fields/field-codecs.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
@@ -7,7 +8,6 @@ import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } 
 import type { CredentialStore } from './http/credentials/callback-credentials.ts';
 import { checkCredentialScope } from './http/credentials/credential-scope.ts';
 import { validateSecretReferences } from './http/credentials/interpolate-secrets.ts';
-import { SECRET_REFERENCE_PREFIX } from './http/credentials/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from './http/credentials/secrets.ts';
 import { parseSigningKeys } from './http/credentials/signatures.ts';
 import { type MailSettings, validateRecipients } from './http/mail/mail-settings.ts';

@@ -1,5 +1,6 @@
 import type { Projection } from '../../store/state/projection.ts';
 import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
+import { redactMessage, redactResult } from '../../tasks/callbacks/redact-secrets.ts';
 import type { AttemptRef } from '../../tasks/evolve/event.ts';
 import type { Execution, HandlerError } from '../../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
@@ -7,7 +8,6 @@ import { classifyReport, type JobReport } from '../../tasks/runs/job.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
 import { collectExposedSecrets, markExposed, secretNamesIn } from '../delivery/http/credentials/interpolate-secrets.ts';
-import { redactMessage, redactResult } from '../delivery/http/credentials/redact-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/credentials/secrets.ts';
 import { sanitizeHandlerError } from '../delivery/http/responses/handler-error.ts';
 import type { SenderTokens } from '../delivery/http/sender.ts';

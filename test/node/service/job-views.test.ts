@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { formatSecretReference } from '../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { formatSecretReference } from '../../../src/tasks/callbacks/redact-secrets.ts';
 import { JOB_STATES } from '../../../src/tasks/jobs/job-state.ts';
 import { API_SECRET } from '../../harness/memory-cluster.ts';
 import { startPolledCluster } from './polled-cluster.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatSecretReference } from '../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { formatSecretReference } from '../../../src/tasks/callbacks/redact-secrets.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { API_SECRET } from '../../harness/memory-cluster.ts';
 import { startPolledCluster as start } from './polled-cluster.ts';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { formatSecretReference as reference } from '../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import { signCallback } from '../../../src/node/delivery/http/credentials/signatures.ts';
+import { formatSecretReference as reference } from '../../../src/tasks/callbacks/redact-secrets.ts';
 import { NEVER_DUE } from '../../harness/schedules.ts';
 import { ROOT_TOKEN, startTenantNode } from '../../support/tenant-node.ts';
 

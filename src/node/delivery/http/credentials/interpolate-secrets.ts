@@ -1,4 +1,10 @@
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import {
+  type ExposedSecrets,
+  formatSecretReference,
+  PARTIAL_SECRET_CHARS_MIN,
+  SECRET_REFERENCE_PREFIX,
+} from '../../../../tasks/callbacks/redact-secrets.ts';
 import type { CallbackRequest } from '../../../rpc/callback-request.ts';
 import {
   buildRequestHeaders,
@@ -7,12 +13,6 @@ import {
   REPORT_TOKEN_HEADER,
 } from '../callback-headers.ts';
 import { CALLBACK_URL_CHARS_MAX } from '../callback-url.ts';
-import {
-  type ExposedSecrets,
-  formatSecretReference,
-  PARTIAL_SECRET_CHARS_MIN,
-  SECRET_REFERENCE_PREFIX,
-} from './redact-secrets.ts';
 import { SECRET_NAME_REGEX, SECRET_PATH_MESSAGE, type SecretStore, scopeSecrets } from './secrets.ts';
 import { parseSigningKeys, signCallback } from './signatures.ts';
 

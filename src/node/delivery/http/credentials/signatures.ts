@@ -1,9 +1,9 @@
 import { createHmac } from 'node:crypto';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { SIGNING_KEY_PREFIX } from '../../../../tasks/callbacks/redact-secrets.ts';
 import { describeInvalidCharacter, isQuoted } from './secret-text.ts';
 
 /** Signs callbacks according to Standard Webhooks (https://www.standardwebhooks.com). */
-export const SIGNING_KEY_PREFIX = /^whsec_/;
 const HEXADECIMAL = /^[\da-f]+$/i;
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 /** The minimum key length in Standard Webhooks. It also rejects passwords that happen to be valid base64. */

@@ -2,13 +2,13 @@ import { randomUUID } from 'node:crypto';
 import { isRecord } from '../../../../lib/base/is-record.ts';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
+import { redactResult } from '../../../../tasks/callbacks/redact-secrets.ts';
 import type { CallbackOutcome } from '../callback.ts';
 import { SENDER_LIMITS } from '../limits.ts';
 import { createProbeRequest } from '../probe-request.ts';
 import { truncateToBytes } from '../responses/response.ts';
 import type { OutgoingRequest, Sender } from '../sender.ts';
 import type { OAuthClient } from './callback-credentials.ts';
-import { redactResult } from './redact-secrets.ts';
 
 const TOKEN_REQUEST_TIMEOUT_MS = 5_000;
 const TOKEN_CHARS_MAX = 8_192;

@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer';
-import type { SuccessRule } from '../../../../tasks/fields/success-rule-field.ts';
-import { RESULT_BYTES_MAX } from '../../../../tasks/limits.ts';
 import {
   type ExposedSecrets,
   redactResult,
   redactSecrets,
   SECRET_REFERENCE_PREFIX,
-} from '../credentials/redact-secrets.ts';
+} from '../../../../tasks/callbacks/redact-secrets.ts';
+import type { SuccessRule } from '../../../../tasks/fields/success-rule-field.ts';
+import { RESULT_BYTES_MAX } from '../../../../tasks/limits.ts';
 import { checkBody, type Rejection, rejectUnchecked, StreamCheck } from './body-check.ts';
 import { decodeBody } from './charset.ts';
 import type { CheckQueue } from './check-queue.ts';

@@ -1,7 +1,7 @@
+import { type ExposedSecrets, redactMessage } from '../../../../tasks/callbacks/redact-secrets.ts';
 import type { HandlerError } from '../../../../tasks/execution.ts';
 import { ERROR_STACK_BYTES_MAX, ERROR_TYPE_CHARS_MAX } from '../../../../tasks/limits.ts';
 import type { WorkerFailure } from '../../../../tasks/runs/outcome.ts';
-import { type ExposedSecrets, redactMessage } from '../credentials/redact-secrets.ts';
 import { truncateToBytes } from './response.ts';
 
 /** Redacts and truncates the error that a worker has reported. */

@@ -1,4 +1,4 @@
-import { ASCII_ENTITIES, type ExposedSecrets, redactSecrets } from '../credentials/redact-secrets.ts';
+import { ASCII_ENTITIES, type ExposedSecrets, redactSecrets } from '../../../../tasks/callbacks/redact-secrets.ts';
 import { truncateToBytes } from './response.ts';
 
 /** How much of an HTML response is searched for text. The message of an error page often follows its style sheet. */

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { removeOwn } from '../../../../../ops/tools/remove-own.mjs';
-import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import { diagnoseRuns } from '../../../../../src/tasks/runs/diagnosis.ts';
 import { ROOT_TOKEN, startTenantNode } from '../../../../support/tenant-node.ts';
 import { createSelfSigned } from '../self-signed.ts';

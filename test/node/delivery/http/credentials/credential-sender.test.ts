@@ -10,8 +10,8 @@ import type {
   OAuthClient,
 } from '../../../../../src/node/delivery/http/credentials/callback-credentials.ts';
 import { createCredentialSender } from '../../../../../src/node/delivery/http/credentials/credential-sender.ts';
-import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import type { OutgoingRequest } from '../../../../../src/node/delivery/http/sender.ts';
+import { formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';
 import { createSteppedClock } from '../../../../support/stepped-clock.ts';
 import { createCallbackRequest, createLoopbackGuard, sendAndWait, until } from '../sender-fixture.ts';

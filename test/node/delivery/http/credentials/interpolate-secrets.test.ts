@@ -6,8 +6,8 @@ import {
   interpolateAndSign,
   needsSecrets,
 } from '../../../../../src/node/delivery/http/credentials/interpolate-secrets.ts';
-import { redactSecrets } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import type { SecretStore } from '../../../../../src/node/delivery/http/credentials/secrets.ts';
+import { redactSecrets } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 
 const SECRET_VALUES: Readonly<Record<string, string>> = {
   slack: 'T0/B0/xyz',

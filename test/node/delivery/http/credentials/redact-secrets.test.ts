@@ -1,10 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import {
-  type ExposedSecrets,
-  redactSecrets,
-} from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
+import { type ExposedSecrets, redactSecrets } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import { countCharacterReads } from '../../../../support/count-character-reads.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';
 import { isThorough } from '../../../../support/thorough.ts';

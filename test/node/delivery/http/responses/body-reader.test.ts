@@ -5,7 +5,6 @@ import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'nod
 import fc from 'fast-check';
 import { systemClock } from '../../../../../src/lib/base/clock.ts';
 import { ok } from '../../../../../src/lib/base/result.ts';
-import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import {
   BodyReader,
   BYTES_PER_MIB,
@@ -13,6 +12,7 @@ import {
   type ResponseHeaders,
 } from '../../../../../src/node/delivery/http/responses/body-reader.ts';
 import { CheckQueue } from '../../../../../src/node/delivery/http/responses/check-queue.ts';
+import { formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-field.ts';
 import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { ok } from '../../../../../src/lib/base/result.ts';
-import { formatSecretReference } from '../../../../../src/node/delivery/http/credentials/redact-secrets.ts';
 import {
   extractVisibleText,
   HTML_SOURCE_BYTES_MAX,
   SUCCESS_HTML_SOURCE_BYTES_MAX,
 } from '../../../../../src/node/delivery/http/responses/html-text.ts';
+import { formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startHttpTarget } from '../test-servers.ts';
 

@@ -1,4 +1,5 @@
-import { SIGNING_KEY_PREFIX } from './signatures.ts';
+/** The prefix of a key in the format of Standard Webhooks. */
+export const SIGNING_KEY_PREFIX = /^whsec_/;
 
 /**
  * The values of the secrets that were sent with a request, by secret name. They must be redacted from anything that the
