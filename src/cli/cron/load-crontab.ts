@@ -9,6 +9,7 @@ import type { LineDiagnostic } from '../import/import-entry.ts';
 import { type Account, createAccountLookup } from './accounts.ts';
 import type { CronOptions } from './cron-options.ts';
 import { CRONTAB_ENTRIES_MAX, type CrontabEntry, parseCrontab } from './crontab.ts';
+import { FAILING_CONDITION_MESSAGE, hasFailingCondition } from './failing-condition.ts';
 import { nameLines } from './line-names.ts';
 
 interface CheckedEntry extends CrontabEntry {
@@ -77,7 +78,7 @@ export function checkCrontabFile(
   return entries;
 }
 
-/** Checks the name and the schedule of each entry, and finds its account. */
+/** Checks the name, the schedule and the command of each entry, and finds its account. */
 function checkEntries(
   path: string,
   entries: readonly CrontabEntry[],
@@ -96,6 +97,7 @@ function checkEntries(
     // People disable a line with a date such as February 31, so a line that never fires only causes a warning.
     const isDisabled = parsed?.ok === false && parsed.error.code === 'schedule_never_fires';
     if (parsed?.ok === false) (isDisabled ? warnings : errors).push({ line, reason: parsed.error.message });
+    else if (hasFailingCondition(entry.command)) warnings.push({ line, reason: FAILING_CONDITION_MESSAGE });
     const account = user === null || parsed?.ok === false ? ok(null) : findAccount(user);
     if (!account.ok) errors.push({ line, reason: account.error });
     return { ...entry, path, account: account.ok ? account.value : null, isDisabled };
