@@ -173,6 +173,7 @@ export interface IncomingSnapshot {
   writtenOffset: number;
   /** All bytes before this offset have been passed to the driver for writing. */
   acceptedOffset: number;
+  pendingWrites: number;
   installing: boolean;
 }
 

@@ -15,7 +15,7 @@ export function onSnapshotChunk(ctx: StepEffects, message: MessageOf<'snapshot-c
   const { head, offset, data, checksum, from } = message;
   if (core.receiving?.installing === true || skipIfAlreadyInLog(ctx, head, from)) return;
   if (core.receiving?.head.snapshotId !== head.snapshotId) {
-    core.receiving = { head, from, writtenOffset: 0, acceptedOffset: 0, installing: false };
+    core.receiving = { head, from, writtenOffset: 0, acceptedOffset: 0, pendingWrites: 0, installing: false };
   }
   const { receiving } = core;
   if (receiving === null) return;
@@ -25,6 +25,7 @@ export function onSnapshotChunk(ctx: StepEffects, message: MessageOf<'snapshot-c
     return;
   }
   receiving.acceptedOffset += data.length;
+  receiving.pendingWrites += 1;
   ctx.emit({ type: 'write-snapshot', head, offset, data, checksum });
 }
 
@@ -44,10 +45,10 @@ function skipIfAlreadyInLog(ctx: StepEffects, head: SnapshotMetadata, from: Memb
 export function onSnapshotWritten(ctx: StepEffects, { snapshotId, offset }: InputOf<'snapshot-written'>): void {
   const { receiving } = ctx.core;
   if (receiving?.head.snapshotId !== snapshotId || receiving.installing) return;
-  // If the offset has not advanced, a chunk was corrupt or write completions arrived out of order. `acceptedOffset`
-  // must then be rewound, or the missing chunk would never be accepted again. If the offset has jumped ahead, the disk
-  // still has chunks from before a restart, which need not be resent.
-  if (offset <= receiving.writtenOffset) receiving.acceptedOffset = offset;
+  receiving.pendingWrites = Math.max(0, receiving.pendingWrites - 1);
+  // The disk may have rejected a chunk, or still have chunks from before a restart. Its offset therefore counts once all
+  // writes have completed. Otherwise the next chunk would never be accepted.
+  if (receiving.pendingWrites === 0) receiving.acceptedOffset = offset;
   else receiving.acceptedOffset = Math.max(receiving.acceptedOffset, offset);
   receiving.writtenOffset = offset;
   if (offset < receiving.head.bytes) {

@@ -117,7 +117,7 @@ export const DATA_LOSS_MUTANTS: readonly Mutant[] = [
     'a corrupt snapshot chunk is not requested again',
     'known bug 31',
     SNAPSHOT_RECEIVER_FILE,
-    '  if (offset <= receiving.writtenOffset) receiving.acceptedOffset = offset;\n  else receiving',
+    '  if (receiving.pendingWrites === 0) receiving.acceptedOffset = offset;\n  else receiving',
     '  receiving',
   ),
   // These need a member that was removed, re-added, and then lost its log back to the removal, which rarely happens by
