@@ -108,6 +108,10 @@ export function createNodeEventLogger(
         { subject },
         'a notification was not sent, because a member runs a version without mail or this --notification-format: finish the upgrade',
       ),
+    alertChannelChanged(setting, problem) {
+      if (problem === null) log.info({ setting }, 'alerts are delivered again');
+      else log.warn({ setting }, problem);
+    },
     watchdogPingChanged(problem) {
       if (problem === null) log.info('the monitor at --heartbeat-url is responding again');
       else log.warn({ problem }, 'the monitor at --heartbeat-url did not accept the heartbeat');

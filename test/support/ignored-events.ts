@@ -8,6 +8,7 @@ export const IGNORED_EVENTS: Omit<NodeEvents, 'messageDropped' | 'failed'> = {
   leaderDiskFull: () => {},
   statesCompared: () => {},
   queueBehind: () => {},
+  alertChannelChanged: () => {},
   notificationUnsupported: () => {},
   targetsChanged: () => {},
   watchdogPingChanged: () => {},

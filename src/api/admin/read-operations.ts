@@ -39,7 +39,7 @@ export const memberSchema = closedObject({
 
 export const clusterProblemSchema = closedObject({
   kind: Type.String({ description: 'Such as `backup_failing`. Later versions can add kinds.' }),
-  subject: nullable('string', 'The node or the calendar. Null if the problem names neither.'),
+  subject: nullable('string', 'The node, the calendar or the setting. Null if the problem names none.'),
   text: Type.String({ description: 'A description for an operator.' }),
   since: timestampSchema('When the problem was first detected.'),
 });

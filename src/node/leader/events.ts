@@ -33,6 +33,8 @@ export interface LeaderEvents {
   targetsChanged(changes: TargetChanges, nowMs: number): void;
   /** A notification to one of the node's URLs was not created, because it needs a higher feature level. */
   notificationUnsupported(subject: string): void;
+  /** Alerts to the URL of this setting keep failing, or one has succeeded again (`problem` is null). */
+  alertChannelChanged(setting: string, problem: string | null): void;
   /** The watchdog ping has started to fail, or succeeds again (`problem` is null). */
   watchdogPingChanged(problem: string | null): void;
   /**

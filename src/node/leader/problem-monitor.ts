@@ -26,6 +26,7 @@ interface ProblemMonitorOptions
   readonly peerStatuses: { get(member: MemberId): PeerStatus; hostOf(member: MemberId): HostStatus | null };
   readonly membershipMonitor: { readonly foreignNodeIds: readonly string[] };
   readonly checkpointer: { check(): readonly ProblemCheck[] };
+  readonly alertChannels: { check(): Promise<readonly ProblemCheck[]> };
   readonly isAlive: (peer: MemberId) => boolean;
   readonly calendarUsage: { listUsed(): Promise<unknown>; stateOf(name: string): 'used' | 'unused' | 'scanning' };
   readonly checkBackups: (() => readonly ProblemCheck[] | null) | undefined;
@@ -59,6 +60,7 @@ export class ProblemMonitor implements LeaderService {
     const calendars = await this.#checkCalendars();
     const members = await Promise.all(core.configuration.members.map((member) => this.#checkMember(member)));
     const history = await checkHistory(this.#options, clock.nowMs());
+    const channels = await this.#options.alertChannels.check();
     const backups = checkBackups?.();
     if (signal.aborted || backups === null || featureLevelOf(core.configuration) < FEATURE_LEVELS.problems) return;
     const checks: readonly ProblemCheck[] = [
@@ -67,6 +69,7 @@ export class ProblemMonitor implements LeaderService {
       ...checkpointer.check(),
       { kind: 'history_short', subject: null, ...history },
       ...(backups ?? []),
+      ...channels,
       ...calendars,
     ];
     const { revision = 0, items: stored = [] } = meta().problems ?? {};

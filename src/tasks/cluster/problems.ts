@@ -10,11 +10,12 @@ export type ProblemKind =
   | 'backup_rotation_failing'
   | 'certificate_expiring'
   | 'files_refused'
+  | 'alerts_failing'
   | 'calendar_expiring';
 
 export interface ProblemKey {
   readonly kind: ProblemKind;
-  /** The node id or the calendar name. Null for backups and history, and for a state mismatch without a majority. */
+  /** The node id, calendar or setting. Null for backups and history, and for a state mismatch without a majority. */
   readonly subject: string | null;
 }
 
@@ -35,7 +36,8 @@ export interface ProblemList {
 
 /** `unknown` neither starts nor ends a problem: a new leader must not mistake missing information for a recovery. */
 export type CheckOutcome = { readonly state: 'ok' | 'unknown' } | { readonly state: 'failed'; readonly text: string };
-export type ProblemCheck = ProblemKey & CheckOutcome;
+/** A silent problem is listed, but not notified. */
+export type ProblemCheck = ProblemKey & CheckOutcome & { readonly isSilent?: boolean };
 
 export interface ProblemChanges {
   readonly started: readonly ClusterProblem[];
@@ -68,7 +70,7 @@ export function reconcileProblems(
     const sinceMs = Math.min(known?.sinceMs ?? nowMs, nowMs);
     const wasNotified = known?.isNotified === true;
     const delayMs = kind === 'member_unreachable' ? MEMBER_NOTIFY_AFTER_MS : NOTIFY_AFTER_MS;
-    const isNotified = wasNotified || (canNotify && nowMs - sinceMs >= delayMs);
+    const isNotified = wasNotified || (canNotify && check.isSilent !== true && nowMs - sinceMs >= delayMs);
     const text = check.text.slice(0, TEXT_CHARS_MAX).toWellFormed();
     const problem = { kind, subject, text, sinceMs, isNotified, endedAtMs: null };
     items.set(idOf(check), problem);
