@@ -1,3 +1,6 @@
+import { maskCallback, mayBeNodeAlert } from '../tasks/notifications/node-alert.ts';
+import { NOTIFICATION_TAG } from '../tasks/notifications/notification-tag.ts';
+import type { TaskDefinition } from '../tasks/task.ts';
 import type { StepRecord, TracedEntry, TransitionRecord } from './format.ts';
 
 /** Sanitizes a trace line before it leaves the node: limits its size and redacts callback secrets (invariant I11). */
@@ -23,12 +26,13 @@ export function stripEntryData({ index, term, kind }: TracedEntry): TracedEntry 
   return { index, term, kind };
 }
 
-const SECRET_JSON_MARKERS = ['"headers":{"', '"reportKey":', '"recordedResponse":'];
+const SECRET_JSON_MARKERS = ['"headers":{"', '"reportKey":', '"recordedResponse":', '"excerpt":"', NOTIFICATION_TAG];
 const REDACTED = 'hidden';
 
 /**
  * Redacts callback header values, which often contain tokens, recorded responses, and the report key. Header names are
- * kept, because they help to diagnose missing headers.
+ * kept, because they help to diagnose missing headers. Viewers can read traces, so the node's alert URLs are masked. An
+ * excerpt can repeat such a URL, and its event does not show the kind of its task.
  */
 function redactSecrets(entry: TracedEntry): TracedEntry {
   const { data } = entry;
@@ -42,6 +46,12 @@ function redactSecrets(entry: TracedEntry): TracedEntry {
 
 function redactingReviver(key: string, value: unknown): unknown {
   if (key === 'reportKey' || key === 'recordedResponse') return REDACTED;
-  if (key !== 'headers' || typeof value !== 'object' || value === null) return value;
+  if (key === 'excerpt') return value && REDACTED;
+  if (typeof value !== 'object' || value === null) return value;
+  if (key === 'definition' && 'tags' in value) {
+    const definition = value as TaskDefinition;
+    return mayBeNodeAlert(definition) ? { ...definition, callback: maskCallback(definition.callback) } : value;
+  }
+  if (key !== 'headers') return value;
   return Object.fromEntries(Object.keys(value).map((name) => [name, REDACTED]));
 }

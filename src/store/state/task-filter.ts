@@ -44,6 +44,8 @@ export interface TaskFilter extends NameFilter {
    * only.
    */
   readonly search?: string;
+  /** `search` ignores the URLs of the tasks whose first tag is this one. */
+  readonly hiddenUrlTag?: string;
   /** If true, the newest tasks come first. Otherwise tasks are listed in the order of their creation. */
   readonly newestFirst?: boolean;
   /**
@@ -88,7 +90,8 @@ export function createTaskPredicate(filter: TaskFilter): (task: TaskSummary) => 
     if (filter.limit !== undefined && task.definition.limit !== filter.limit) return false;
     if (filter.target !== undefined && !matchesTarget(filter.target, task.definition)) return false;
     const { callback, ...named } = task.definition;
-    const texts = [callback.url, named.key, named.name];
+    const hidesUrl = filter.hiddenUrlTag !== undefined && named.tags[0] === filter.hiddenUrlTag;
+    const texts = [hidesUrl ? null : callback.url, named.key, named.name];
     if (search !== undefined && !texts.some((text) => caseFoldAscii(text ?? '').includes(search))) return false;
     return matchesNameFilter(task.definition, filter);
   };

@@ -6,6 +6,7 @@ import { type ApiError, apiError, fieldError, refusalToApiError } from '../respo
 import type { HandlerDeps } from '../responses/respond.ts';
 import type { ApiContext, ApiRequest, ApiRoute } from '../route.ts';
 import type { Caller } from './authenticate.ts';
+import { maskAlertUrls } from './masked-alerts.ts';
 
 /**
  * Returns a function that provides the handler dependencies for a caller, with a view of the node that is limited to
@@ -17,6 +18,7 @@ export function createHandlerDepsProvider(
   rest: Omit<HandlerDeps, 'context'>,
 ): (caller: Caller, namespace?: string) => HandlerDeps {
   const cache = new WeakMap<Caller, HandlerDeps>();
+  const masked = { ...shared, node: maskAlertUrls(shared.node) };
   const buildDeps = (caller: Caller, pathNamespace?: string): HandlerDeps => {
     const { tags, namespace } = caller;
     const effectiveNamespace = pathNamespace ?? namespace;
@@ -25,9 +27,11 @@ export function createHandlerDepsProvider(
       ...(effectiveNamespace === null ? {} : { namespace: effectiveNamespace }),
     };
     const isUnscoped = tags === null && effectiveNamespace === null;
-    const node = isUnscoped ? shared.node : createScopedNode(shared.node, scope, pathNamespace);
+    // The node's alerts are in no namespace.
+    const visible = hasRole(caller.role, 'operator') || namespace !== null ? shared : masked;
+    const node = isUnscoped ? visible.node : createScopedNode(visible.node, scope, pathNamespace);
     const rules = scopeCallbackRules(shared.rules, effectiveNamespace ?? undefined);
-    const unscoped = tags === null && namespace === null ? { unscoped: shared } : {};
+    const unscoped = tags === null && namespace === null ? { unscoped: visible } : {};
     return { ...rest, context: { ...shared, ...unscoped, node, rules, caller, requestContext: { by: caller.by } } };
   };
   return (caller, namespace) => {

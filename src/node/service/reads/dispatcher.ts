@@ -62,7 +62,7 @@ export interface Reader {
 }
 
 /** A reader as its implementations see it: they pass parameters and results through. */
-interface OpaqueReader {
+export interface OpaqueReader {
   read(name: keyof typeof READS, params: unknown, options?: ReadOptions): Promise<ReadOutcome<unknown>>;
   view(name: keyof typeof VIEWS, params: unknown, scope?: CallerScope): unknown;
 }

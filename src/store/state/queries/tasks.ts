@@ -185,6 +185,7 @@ export function createTaskSearch(
       name: filter.name === undefined ? null : caseFoldName(filter.name),
       search: filter.search === undefined ? null : toContainsPattern(filter.search),
       searchInJson: filter.search === undefined ? null : toContainsPattern(JSON.stringify(filter.search).slice(1, -1)),
+      hiddenUrlTag: filter.hiddenUrlTag ?? null,
       namePart: caseFoldName(getRequiredNamePart(filter) ?? ''),
       app: filter.app ?? null,
       job: filter.job ?? null,
@@ -298,6 +299,8 @@ function buildScan(filter: TaskFilter, index: TaskIndex, exclusion: TableLookup,
     const searched = ['callback.url', 'key', 'name'].map(
       (member) => `definition ->> '$.definition.${member}' LIKE @search ESCAPE '\\'`,
     );
+    if (filter.hiddenUrlTag !== undefined)
+      searched[0] += ` AND definition ->> '$.definition.tags[0]' IS NOT @hiddenUrlTag`;
     // Only the few definitions that contain the text somewhere are parsed.
     conditions.push(summaryMatches(`iif(definition LIKE @searchInJson ESCAPE '\\', ${searched.join(' OR ')}, 0)`));
   }

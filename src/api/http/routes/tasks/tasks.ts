@@ -20,6 +20,7 @@ import type { Task, TaskId, TaskState } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../../../tasks/task-name.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import type { JsonOf } from '../../../admin/schema-builders.ts';
+import { checkMaskedChange } from '../../auth/masked-alerts.ts';
 import {
   FAILING_TASKS_SCAN_MAX,
   LIST_SCAN_MAX,
@@ -284,6 +285,8 @@ export const updateTaskRoute = defineRoute({
       const { taskId, version } = task;
       const changes = draftTaskChanges(json, task, defaults, scopeCallbackRules(rules, task.definition.namespace));
       if (!changes.ok) return changes.error;
+      const maskError = checkMaskedChange(task, changes.value);
+      if (maskError !== null) return maskError;
       const preconditionError = checkConditions(expected.value, task);
       if (preconditionError !== null) return refusalToApiError(preconditionError);
       const traced = { ...changes.value, ...parseTraceHeaders(request.headers) };
