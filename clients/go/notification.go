@@ -25,5 +25,7 @@ type Notification struct {
 	Retrying bool    `json:"retrying"` // The run has been failing for an hour, and is still being retried.
 	Reason   string  `json:"reason"`
 	Response Attempt `json:"response"` // It has only the status and the excerpt, and is zero without a response.
-	Text     string  `json:"text"`     // Only in a notification that is not about a run.
+	Text     string  `json:"text"`     // A message that is safe to show in a chat.
+
+	OccurredAt time.Time `json:"occurred_at"` // Retries can reorder notifications. It is zero from older nodes.
 }

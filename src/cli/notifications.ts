@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { escapeControlCharacters } from '../lib/text/untrusted-text.ts';
-import { NOTIFICATION_FORMATS } from '../tasks/fields/choices.ts';
+import { NOTIFICATION_FORMATS } from '../tasks/notifications/formats.ts';
 import { RESPONSE_REJECTED_ERROR } from '../tasks/runs/attempt-errors.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { type ApiClient, type ApiResponse, sendWithRetries } from './client/api-client.ts';

@@ -11,6 +11,9 @@ const SECRET = 'T0/B0/sesame-1234';
 const REFERENCE = '$' + '{secret:hook}';
 const TEXT = 'This is a test notification from xcron';
 
+/** Replaces the time of the event. */
+const parseBody = (body: unknown) => JSON.parse(String(body).replace(/[\d-]{10}[T ][\d:.]{12}(?:Z| UTC)/, 'NOW'));
+
 test('notifications through the command line', async (t) => {
   const target = await startHttpTarget(t, (_, response) => {
     const path = target.received.at(-1)?.path ?? '';
@@ -36,13 +39,13 @@ test('notifications through the command line', async (t) => {
     assert.equal(code, 0, out + err);
     assert.match(out, /^delivered: 200 ok\n/);
     const request = target.received.at(-1) ?? assert.fail();
-    assert.deepEqual([request.path, JSON.parse(request.body.toString())], [path, body]);
+    assert.deepEqual([request.path, parseBody(request.body)], [path, body]);
   };
-  const discord = (content: string) => ({ content, allowed_mentions: { parse: [] } });
+  const discord = (content: string) => ({ content: `${content}\nTime: NOW`, allowed_mentions: { parse: [] } });
 
   await t.test('a test goes to a URL, or to the configured URL of the node or a task', async () => {
-    await expectDelivery(['--url', `${base}/a`], '/a', { type: 'test', text: TEXT });
-    await expectDelivery(['--url', `${base}/a`, '--format', 'chat'], '/a', { text: TEXT });
+    await expectDelivery(['--url', `${base}/a`], '/a', { type: 'test', text: TEXT, occurred_at: 'NOW' });
+    await expectDelivery(['--url', `${base}/a`, '--format', 'chat'], '/a', { text: `${TEXT}\nTime: NOW` });
     await expectDelivery([], `/default/${SECRET}`, discord(TEXT));
     const onSuccess = JSON.stringify({ url: `${base}/done`, format: 'discord', headers: { 'User-Agent': 'shop/1' } });
     await create('a', '--on-success', onSuccess, '--namespace', 'shop');
@@ -153,8 +156,8 @@ test('notifications through the command line', async (t) => {
       const [callback, notification] = target.received.slice(-2);
       assert.equal(callback?.headers['user-agent'], header.split(': ')[1]);
       const { id } = JSON.parse((await cli('task', 'get', `key:${key}`, '--json')).out);
-      assert.deepEqual(JSON.parse(String(notification?.body)), {
-        text: `Task ${escaped} (127.0.0.1:${target.port}/bad) has failed: the target responded with 400: no /bad\n<${server}/#/tasks/${id}/runs/1|Show the run>`,
+      assert.deepEqual(parseBody(notification?.body), {
+        text: `Task ${escaped} (127.0.0.1:${target.port}/bad) has failed: the target responded with 400: no /bad\nTime: NOW\n<${server}/#/tasks/${id}/runs/1|Show the run>`,
       });
     }
   });

@@ -32,7 +32,7 @@ test('100 jobs that throw one error send one chat message, and later one with th
   await (await shop.work({ concurrency: 20, onError })).ready;
   await shop.mail.enqueueMany(Array.from({ length: 100 }, (_, data) => ({ data })));
   await clock.advance('4m');
-  const link = `\n<${node.url}/#/failed?target=xcron%3A%2F%2Fshop&amp;job=mail|Show the runs>`;
+  const link = `\nTime: 2027-03-10 12:00:00.000 UTC\n<${node.url}/#/failed?target=xcron%3A%2F%2Fshop&amp;job=mail|Show the runs>`;
   assert.deepEqual(texts.splice(0), [`Task shop:mail has failed: TypeError: to is undefined${link}`]);
   await clock.advance('20m');
   assert.deepEqual(texts, [

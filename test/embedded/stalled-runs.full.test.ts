@@ -206,7 +206,7 @@ for (const [answer, ending] of [
     await clock.advance('70m');
     const expected = `Task ${task.id} (HOST/cron/*) ${ending}`.replaceAll('HOST', `127.0.0.1:${port}`);
     assert.deepEqual(
-      alerts.map(({ text }) => text.replace(/<http:[^#]+/, '<')),
+      alerts.map(({ text }) => text.replace(/Time: 2027-03-01 \S+ UTC\n<http:[^#]+/, '<')),
       [`${expected}\n<#/tasks/${task.id}/runs/1|Show the run>`],
     );
   });

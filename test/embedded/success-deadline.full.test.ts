@@ -132,12 +132,14 @@ describe('success deadlines (expect)', () => {
     await clock.advance('2027-03-02T08:00:00Z');
     const route = `${new URL(target.url).host}/paused`;
     assert.deepEqual(notifications.splice(0), [
-      `Task paused (${route}) has not succeeded by 07:00: it is paused <|Show the task>`,
+      `Task paused (${route}) has not succeeded by 07:00: it is paused\nTime: 2027-03-02 07:00:00.000 UTC <|Show the task>`,
     ]);
     await client().update({ key: 'paused' }, { name: 'repaired' });
     await client().resume({ key: 'paused' });
     await clock.advance('2027-03-03T08:00:00Z');
-    assert.deepEqual(notifications, [`Task repaired (${route}) has recovered </runs/1|Show the run>`]);
+    assert.deepEqual(notifications, [
+      `Task repaired (${route}) has recovered\nTime: 2027-03-03 06:00:00.000 UTC </runs/1|Show the run>`,
+    ]);
   });
 
   test('after weeks of downtime, a missed success deadline is notified and recorded only once', async (t) => {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
 import type { LogDecision } from '../../src/tasks/log/entry.ts';
-import { formatOf } from '../../src/tasks/notifications/formats.ts';
+import { formatOf, getSendingLevel, NOTIFICATION_FORMATS } from '../../src/tasks/notifications/formats.ts';
 import { FAILURE_GROUPS_MAX, FAILURE_SUMMARY_DELAY_MS } from '../../src/tasks/notifications/group-summary.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
@@ -30,7 +30,7 @@ test('a mail names the task and the event, and has the response once and a link'
     const id = given.start({ ...HTTP, delivery: 'at_most_once' });
     given.commit(given.decideEnd(id, { ...responseOutcome(200), ...response }));
     const paragraphs = [
-      `Task 对账 (127.0.0.1:9000/) has failed: ${cause}`,
+      `Task 对账 (127.0.0.1:9000/) has failed: ${cause}\nTime: 2027-01-01 00:00:00.001 UTC`,
       `Due: 2027-01-01 00:00 UTC\nHistory: xcron task history ${id}`,
       `Show the run: https://xcron.example/#/tasks/${id}/runs/1`,
     ];
@@ -40,10 +40,13 @@ test('a mail names the task and the event, and has the response once and a link'
 
 test('line breaks, mentions and markup stay text in each channel', () => {
   const lines = ['@all <at user_id="all">', 'Bcc: <@b> [c](d)'];
+  const time = 'Time: 1970-01-01 00:00:00.000 UTC';
   const raw = lines.join('\n');
-  const [mail, teams, ...plain] = RECIPIENTS.map((to) => formatOf(to).build({ body: {}, text: raw, subject: raw }));
-  assert.deepEqual(mail, { subject: `[xcron] ${lines.join(' ')}`, text: raw });
-  const body = [`[xcron] ${lines[0]}`, lines[1]].map((text) => ({
+  const [mail, teams, ...plain] = RECIPIENTS.map((to) =>
+    formatOf(to).build({ body: {}, text: raw, subject: raw, atMs: 0 }),
+  );
+  assert.deepEqual(mail, { subject: `[xcron] ${lines.join(' ')}`, text: `${raw}\n${time}` });
+  const body = [`[xcron] ${lines[0]}`, lines[1], time].map((text) => ({
     type: 'RichTextBlock',
     inlines: [{ type: 'TextRun', text }],
   }));
@@ -52,16 +55,21 @@ test('line breaks, mentions and markup stay text in each channel', () => {
     type: 'message',
     attachments: [{ contentType: 'application/vnd.microsoft.card.adaptive', content }],
   });
-  const text = '[xcron] @\u200ball <\u200bat user_id="all">\nBcc: <\u200b@\u200bb> [c]\u200b(d)';
+  const text = `[xcron] @\u200ball <\u200bat user_id="all">\nBcc: <\u200b@\u200bb> [c]\u200b(d)\n${time}`;
   const robot = { msgtype: 'text', text: { content: text } };
-  assert.deepEqual(plain, [{ text }, robot, robot, { msg_type: 'text', content: { text } }]);
+  assert.deepEqual(plain, [
+    { text, link_preview_options: { is_disabled: true } },
+    robot,
+    robot,
+    { msg_type: 'text', content: { text } },
+  ]);
 });
 
 test("a long text fits each service's limit, and keeps its link", () => {
   const link = { url: 'https://xcron.example/#/failed', label: 'Show the runs' };
   for (const unit of ['a', '账', '😀', '@', '\u0001', 'a\n']) {
     const bodies = FORMATS.map((format) =>
-      JSON.stringify(formatOf({ ...CHAT, format }).build({ body: {}, text: unit.repeat(9_000), link })),
+      JSON.stringify(formatOf({ ...CHAT, format }).build({ body: {}, text: unit.repeat(9_000), atMs: 0, link })),
     );
     for (const body of bodies) assert.ok(body.includes(link.url) && Buffer.byteLength(body) < 20_000);
     const [, telegram, , wecom] = bodies.map((body) => JSON.parse(body));
@@ -83,6 +91,17 @@ test("below level 16, a task cannot use a new channel, and the node's alert is r
   }
 });
 
+test('a format is refused at every level whose release does not know it', () => {
+  const released = { json: 9, chat: 9, discord: 10, ...Object.fromEntries(FORMATS.map((format) => [format, 16])) };
+  for (const format of NOTIFICATION_FORMATS)
+    for (const field of ['onFailure', 'onSuccess'])
+      for (let level = 9; level <= 16; level += 1) {
+        const command = { type: 'UpdateTask', taskId: '1', version: null, changes: { [field]: { ...CHAT, format } } };
+        assert.equal(applyFeatureGates(level, command).ok, level >= (released[format] ?? 17), `${format} at ${level}`);
+      }
+  assert.equal(getSendingLevel({ ...CHAT, format: 'discord' }), 0);
+});
+
 test("500 failures in all namespaces send five messages and a summary to the node's URL", () => {
   const given = new GroupScenario();
   given.common = MAIL;
@@ -90,7 +109,7 @@ test("500 failures in all namespaces send five messages and a summary to the nod
   given.commit(...ids.map((id) => given.decideFailure(id)));
   assert.deepEqual(given.texts.map(countOf), [1, 1, 1, 1, 1, 495]);
   assert.equal(given.bodies[5].subject, '[xcron] 495 more task failures since 2027-01-01 00:00 UTC');
-  assert.equal(given.texts[5]?.match(/^- 对账 in namespace/gm)?.length, 20);
+  assert.equal(given.texts[5]?.match(/^- One-time tasks for \S+ in namespace/gm)?.length, 20);
   assert.ok(given.notifications.every(({ definition }) => definition.namespace === undefined));
 });
 
@@ -144,7 +163,12 @@ function simulateStorm(seed: number): GroupScenario {
   const evict = (): void => {
     const end = { type: 'ExecutionFailed', taskId: '1' as TaskId, run: 1 };
     for (let key = 0; key < FAILURE_GROUPS_MAX; key += 1)
-      given.groups.byRecipient.add(`${key}`, end, '', given.nowMs, () => end.taskId);
+      given.groups.byRecipient.add(
+        `${key}`,
+        end,
+        { kind: 'failure', scheduleId: null, name: '', atMs: given.nowMs },
+        () => end.taskId,
+      );
   };
   const claim = (): void => {
     const last = given.notifications.findLast(({ nextAtMs }) => (nextAtMs ?? 0) > given.nowMs);

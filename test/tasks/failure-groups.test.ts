@@ -42,7 +42,7 @@ test('JSON notifications contain the error, and are not grouped', () => {
   assert.deepEqual(errors, Array(3).fill({ type: 'TypeError', message: 'broken' }));
 });
 
-test('100 schedules that throw one error create one message with its key, and a summary', () => {
+test('100 schedules that throw one error create five messages and a summary, with their keys', () => {
   const given = new GroupScenario();
   const ids = Array.from({ length: 100 }, (_, customer) => {
     given.create({ ...jobOf('mail'), key: `shop:mail:${customer}`, schedule: '* * * * *', onFailure: CHAT });
@@ -53,7 +53,8 @@ test('100 schedules that throw one error create one message with its key, and a 
     assert.ok(given.at(given.task.nextAtMs ?? assert.fail()).claim());
   }
   given.commit(...ids.map((id) => given.decideFailure(id)));
-  assert.deepEqual(given.texts, [FIRST.replace('mail', 'mail:0'), summaryOf(100).replace('00:00', '00:01')]);
+  assert.deepEqual([given.texts[0], given.texts.length], [FIRST.replace('mail', 'mail:0'), 6]);
+  assert.match(given.texts[5], /^95 more task failures.*- shop:mail:5: failing/s);
 });
 
 test('a rejected failure of an overlapping run does not use up the first message of its error', () => {
@@ -149,7 +150,10 @@ test('messages link to the failed runs, and a long error does not displace the l
   const link = 'https://xcron.example/a_b/#/failed?target=xcron%3A%2F%2Fshop&job=mail';
   const suffix = `\n<${link.replace('&', '&amp;')}|Show the runs>`;
   assert.deepEqual(given.fail().fail().texts, [FIRST + suffix, summaryOf(2) + suffix]);
-  assert.equal(given.fail({ onFailure: { ...CHAT, format: 'discord' } }).bodies[2].content, `${FIRST}\n<${link}>`);
-  const { content } = buildDiscordMessage('*'.repeat(3_000), link);
-  assert.ok(content.length <= 2_000 && content.endsWith(`…\n<${link}>`));
+  assert.equal(
+    given.fail({ onFailure: { ...CHAT, format: 'discord' } }).bodies[2].content,
+    `${FIRST}\nTime: 2027-01-01 00:00:00.003 UTC\n<${link}>`,
+  );
+  const { content } = buildDiscordMessage({ text: '*'.repeat(3_000), atMs: 0, link: { url: link } });
+  assert.ok(content.length <= 2_000 && content.endsWith(`UTC\n<${link}>`));
 });

@@ -72,7 +72,8 @@ export class GroupScenario extends Scenario {
     return this.notifications.map(({ definition }) => JSON.parse(definition.callback.body ?? ''));
   }
 
+  /** Without the time of the event. */
   get texts(): string[] {
-    return this.bodies.map(({ text }) => text);
+    return this.bodies.map(({ text }) => text.replace(/\nTime: .*/, ''));
   }
 }

@@ -193,15 +193,17 @@ test('a notification uses its configured headers, and the chat format sends one 
   };
   assert.deepEqual(notificationAfter(responseOutcome(503)), [
     chat.headers,
-    { text: 'Task Report (127.0.0.1:9000/) has failed: the target responded with 503: no' },
+    {
+      text: 'Task Report (127.0.0.1:9000/) has failed: the target responded with 503: no\nTime: 2027-01-01 00:01:00.000 UTC',
+    },
   ]);
   assert.deepEqual(notificationAfter(responseOutcome(200)), [
     chat.headers,
-    { text: 'Task Report (127.0.0.1:9000/) has recovered' },
+    { text: 'Task Report (127.0.0.1:9000/) has recovered\nTime: 2027-01-01 00:02:00.000 UTC' },
   ]);
   assert.deepEqual(notificationAfter(responseOutcome(200)), [
     {},
-    { text: 'Task Report (127.0.0.1:9000/) has succeeded' },
+    { text: 'Task Report (127.0.0.1:9000/) has succeeded\nTime: 2027-01-01 00:03:00.000 UTC' },
   ]);
   const atMostOnce = createMinutelyTask({ onFailure: chat, delivery: 'at_most_once', key: 'report' });
   const notification = atMostOnce.state.task(atMostOnce.fire(LOST) ?? ('0' as TaskId));

@@ -34,6 +34,7 @@ test('one outage notification lists down and recovered targets, as text and as J
   ].join('\n');
   assert.deepEqual(bodyOf(notification), {
     type: 'targets.changed',
+    occurred_at: '2027-01-05T00:56:00.000Z',
     text,
     down: [{ target: 'http://mail.example:8080', since: '2027-01-05T00:55:30.000Z', reason: 'connect_refused' }],
     back: [
@@ -43,7 +44,9 @@ test('one outage notification lists down and recovered targets, as text and as J
       },
     ],
   });
-  assert.deepEqual(bodyOf(buildOutageNotification({ down: [down], back: [RECOVERY] }, at(nowMs, true))), { text });
+  assert.deepEqual(bodyOf(buildOutageNotification({ down: [down], back: [RECOVERY] }, at(nowMs, true))), {
+    text: `${text.replace('.example/', '.\u200bexample/')}\nTime: 2027-01-05 00:56:00.000 UTC`,
+  });
 });
 
 test('a recovery notification reports the delivered runs and those that are still waiting', () => {
@@ -77,6 +80,7 @@ test('a backlog notification summarizes the waiting runs and uses the task’s n
   const silent = 'for api.example/billing/*, which has been down since 2027-01-05 00:48 UTC (502)';
   assert.deepEqual(bodyOf(notification), {
     type: 'execution.waiting',
+    occurred_at: '2027-01-06T00:48:10.000Z',
     text: `12 runs have waited up to 1 h ${silent}`,
     ...{ target: 'https://api.example/billing/*', since: '2027-01-05T00:48:10.000Z', reason: '502' },
     ...{ waiting: 12, oldest_scheduled_at: '2027-01-05T23:48:10.000Z' },
@@ -87,7 +91,9 @@ test('a backlog notification summarizes the waiting runs and uses the task’s n
     { tags: [] },
     nowMs,
   );
-  assert.deepEqual(bodyOf(chat), { text: `1 run has waited 1 h ${silent}` });
+  assert.deepEqual(bodyOf(chat), {
+    text: `1 run has waited 1 h ${silent.replace('.', '.\u200b')}\nTime: 2027-01-06 00:48:10.000 UTC`,
+  });
 });
 
 test('an outage alert links to the targets if the node advertises a URL, and JSON stays the same', () => {

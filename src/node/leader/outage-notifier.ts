@@ -2,13 +2,13 @@ import type { Clock } from '../../lib/base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { RecordedOutage, StateMeta } from '../../tasks/entities.ts';
 import type { TargetsChanged, TaskCreated, TaskUpdated, WaitingTold } from '../../tasks/evolve/event.ts';
-import type { NotificationFormat } from '../../tasks/fields/choices.ts';
 import { RECORDED_OUTAGES_MAX } from '../../tasks/limits.ts';
 import type { Precondition } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
 import type { FailureGroups } from '../../tasks/notifications/failure-groups.ts';
-import { formatOf } from '../../tasks/notifications/formats.ts';
+import type { NotificationFormat } from '../../tasks/notifications/formats.ts';
+import { formatOf, getSendingLevel } from '../../tasks/notifications/formats.ts';
 import type { BacklogAlert } from '../../tasks/notifications/notification.ts';
 import { requireUnsent, toNotificationEvent } from '../../tasks/notifications/notification-task.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../../tasks/notifications/outage-notification.ts';
@@ -97,7 +97,7 @@ export class OutageNotifier implements LeaderService {
     const hasChanges = changes.down.length + back.length > 0;
     if (!hasChanges && abandoned.length === 0) return this.#notifyOwners(meta().outages ?? [], nowMs);
     const recipient = url === null || !hasChanges ? null : { url, format: notificationFormat };
-    const isUnsupported = recipient !== null && featureLevelOf(core.configuration) < formatOf(recipient).since;
+    const isUnsupported = recipient !== null && featureLevelOf(core.configuration) < getSendingLevel(recipient);
     const notifications =
       recipient === null || isUnsupported
         ? []
@@ -258,7 +258,8 @@ export class OutageNotifier implements LeaderService {
     const { failureGroups, taskIdAt } = this.#options;
     const { url, format, headers, signature } = receiver;
     const key = JSON.stringify(['backlog', labels.namespace, url, format, headers, signature]);
-    return failureGroups.byRecipient.add(key, { target }, target, nowMs, () => taskIdAt(nowMs));
+    const event = { kind: 'failure', scheduleId: null, name: target, atMs: nowMs } as const;
+    return failureGroups.byRecipient.add(key, { target }, event, () => taskIdAt(nowMs));
   }
 
   /** Proposes the event together with its notifications, which are tasks. Resolves to the delay before the next run. */

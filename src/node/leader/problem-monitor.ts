@@ -6,7 +6,7 @@ import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { Precondition } from '../../tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { linkToPage } from '../../tasks/notifications/dashboard-link.ts';
-import { formatOf } from '../../tasks/notifications/formats.ts';
+import { getSendingLevel } from '../../tasks/notifications/formats.ts';
 import type { NotificationRecipient } from '../../tasks/notifications/notification-task.ts';
 import { buildProblemNotification } from '../../tasks/notifications/problem-notification.ts';
 import type { TaskId } from '../../tasks/task.ts';
@@ -74,7 +74,7 @@ export class ProblemMonitor implements LeaderService {
     ];
     const { revision = 0, items: stored = [] } = meta().problems ?? {};
     const nowMs = clock.nowMs();
-    const canNotify = recipient !== null && featureLevelOf(core.configuration) >= formatOf(recipient).since;
+    const canNotify = recipient !== null && featureLevelOf(core.configuration) >= getSendingLevel(recipient);
     if (recipient !== null && !canNotify)
       this.#logUnsent(reconcileProblems(stored, checks, { nowMs, canNotify: true }));
     const { items, ...changes } = reconcileProblems(stored, checks, { nowMs, canNotify });

@@ -23,9 +23,9 @@ import { SENDER_NODE } from '../../raft/types.ts';
 import { findZone } from '../../schedule/time-zone.ts';
 import { isMailAddress, isMailDomain, isMailUrl, parseMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
-import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
 import { parseSuccessRuleText } from '../../tasks/fields/success-rule-field.ts';
 import { ENTRY_VERSION } from '../../tasks/log/entry-version.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/notifications/formats.ts';
 import { isWildcardHost } from './listen-address.ts';
 
 /**
@@ -190,7 +190,7 @@ const notificationUrl: SettingType<string> = {
 
 const smtpUrl = stringType(
   'URL',
-  'smtp://HOST:PORT (STARTTLS), smtps://HOST:PORT (TLS) or smtp://HOST:PORT?tls=off; the login belongs in --smtp-login-file',
+  'smtp://HOST:PORT (STARTTLS), smtps://HOST:PORT (TLS) or smtp://HOST:PORT?tls=off, with an optional parameter ehlo=DOMAIN; the login belongs in --smtp-login-file',
   (input) => isUrl(input) && parseSmtpUrl(input) !== null,
 );
 const smtpLogin = stringType(
@@ -484,7 +484,7 @@ export const SETTINGS = {
   notificationFormat: setting<NotificationFormat>(
     oneOf(NOTIFICATION_FORMATS),
     'json',
-    'payload format for --on-failure-url, --on-target-url and --on-problem-url: json, chat for Slack and Mattermost, discord, teams, telegram, dingtalk, wecom or feishu',
+    `payload format for --on-failure-url, --on-target-url and --on-problem-url: ${NOTIFICATION_FORMATS.join(', ')}; chat is for Slack and Mattermost`,
   ),
   defaultTimezone: setting(timeZone, 'UTC', 'time zone of tasks that do not specify one'),
   createTaskSuccessIf: optional(

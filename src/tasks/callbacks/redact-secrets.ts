@@ -40,6 +40,34 @@ export function redactSecrets(text: string, exposed: ExposedSecrets): string {
   return matches.names.length === 0 ? text : replaceMatches(text, matches);
 }
 
+/** A part of this length identifies a value, wherever a target or xcron has cut it. */
+const FRAGMENT_CHARS = 8;
+
+/** Replaces with `*` each value, each fragment of one, and a prefix at the end of the text, with or without escapes. */
+export function maskValues(text: string, values: readonly string[]): string {
+  const fragments = new Set<string>();
+  const forms = values.flatMap((value) => [value, ...unescapedFormsOf(value)]);
+  for (const form of forms)
+    for (let at = 0; at <= Math.max(0, form.length - FRAGMENT_CHARS); at += 1)
+      fragments.add(form.slice(at, at + FRAGMENT_CHARS));
+  const matches: Matches = { ends: new Int32Array(text.length), names: [] };
+  const mark = (from = 0, end = 0): void => {
+    matches.ends[from] = Math.max(end, matches.ends[from] ?? 0);
+    matches.names[from] = '*';
+  };
+  const unescaped = decodeEscapes(text);
+  for (let chars = PARTIAL_SECRET_CHARS_MIN; chars <= FRAGMENT_CHARS; chars += 1)
+    for (let at = 0, end = chars; end <= text.length; at += 1, end += 1) {
+      if (fragments.has(text.slice(at, end))) mark(at, end);
+      if (end > unescaped.text.length) continue;
+      const part = unescaped.text.slice(at, end);
+      const mayBeCut = end === unescaped.unfinishedAt || end === unescaped.text.length;
+      const isCut = mayBeCut && forms.some((form) => form.startsWith(part));
+      if (isCut || fragments.has(part)) mark(unescaped.from[at], unescaped.to[end - 1]);
+    }
+  return replaceMatches(text, matches).toWellFormed();
+}
+
 /** Redacts a run's result. The line break prevents the end of this complete text from counting as a truncated secret. */
 export const redactResult = (text: string, exposed: ExposedSecrets): string =>
   redactSecrets(`${text}\n`, exposed).replace(/\n$/, '');

@@ -5,7 +5,7 @@ import { downgradeTraceContext } from '../callbacks/trace-context.ts';
 import { TASK_FIELD_ENTRIES } from '../fields/task-fields.ts';
 import { dropsDuplicates } from '../jobs/duplicates.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS } from '../log/entry-version.ts';
-import { formatOf } from '../notifications/formats.ts';
+import { formatOf, NOTIFICATION_FORMATS } from '../notifications/formats.ts';
 import { NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import {
   type Command,
@@ -164,15 +164,10 @@ const hasOptionsBesidesUrl = (call: object | null | undefined): boolean => Objec
 const setsUserAgent = (request: { readonly headers?: object } | null | undefined): boolean =>
   Object.keys(request?.headers ?? {}).some((name) => name.toLowerCase() === 'user-agent');
 
-const needsAlertChannels = (call: TaskDraft['onFailure']): boolean =>
-  call != null && formatOf(call).since === FEATURE_LEVELS.alertChannels;
+type Gate = readonly [name: string, since: number, isAsked: (draft: Partial<TaskDraft>) => boolean];
 
 /** Every feature that needs a minimum entry version, with its field name in the API. */
-const GATED_FEATURES: readonly (readonly [
-  name: string,
-  since: number,
-  isAsked: (draft: Partial<TaskDraft>) => boolean,
-])[] = [
+const GATED_FEATURES: readonly Gate[] = [
   [
     'callback/headers',
     FEATURE_LEVELS.runs,
@@ -189,15 +184,18 @@ const GATED_FEATURES: readonly (readonly [
   ['dst', FEATURE_LEVELS.runs, ({ dst = 'once' }) => dst !== 'once'],
   ['on_failure', FEATURE_LEVELS.notificationOptions, ({ onFailure }) => hasOptionsBesidesUrl(onFailure)],
   ['on_success', FEATURE_LEVELS.notificationOptions, ({ onSuccess }) => hasOptionsBesidesUrl(onSuccess)],
-  ['on_failure/format', FEATURE_LEVELS.discord, ({ onFailure }) => onFailure?.format === 'discord'],
-  ['on_success/format', FEATURE_LEVELS.discord, ({ onSuccess }) => onSuccess?.format === 'discord'],
   ['callback/headers', FEATURE_LEVELS.userAgent, ({ callback }) => setsUserAgent(callback)],
   ['on_failure/headers', FEATURE_LEVELS.userAgent, ({ onFailure }) => setsUserAgent(onFailure)],
   ['on_success/headers', FEATURE_LEVELS.userAgent, ({ onSuccess }) => setsUserAgent(onSuccess)],
   ['on_failure/url', FEATURE_LEVELS.alertChannels, ({ onFailure }) => isMailUrl(onFailure?.url ?? '')],
   ['on_success/url', FEATURE_LEVELS.alertChannels, ({ onSuccess }) => isMailUrl(onSuccess?.url ?? '')],
-  ['on_failure/format', FEATURE_LEVELS.alertChannels, ({ onFailure }) => needsAlertChannels(onFailure)],
-  ['on_success/format', FEATURE_LEVELS.alertChannels, ({ onSuccess }) => needsAlertChannels(onSuccess)],
+  ...NOTIFICATION_FORMATS.flatMap((format): readonly Gate[] => {
+    const { since } = formatOf({ url: null, format });
+    return [
+      ['on_failure/format', since, ({ onFailure }) => onFailure?.format === format],
+      ['on_success/format', since, ({ onSuccess }) => onSuccess?.format === format],
+    ];
+  }),
   // These two are the fields of a test notification.
   ['url', FEATURE_LEVELS.alertChannels, ({ callback }) => isMailUrl(callback?.url ?? '')],
   [

@@ -1,13 +1,33 @@
 /**
  * Request bodies for chat webhooks. A notification contains no markup of its own, so its whole text is escaped. That
  * covers every value that a user or a target supplies: names, keys, URLs, errors and job messages.
- * The optional link to the dashboard follows the text, and its parameters must be percent-encoded.
+ * The time of the event and the optional link follow the text, so that no cut removes them.
  */
+
+export interface ChatMessage {
+  readonly text: string;
+  /** The time of the event. Retries can reorder messages, so each one states it. */
+  readonly atMs: number;
+  /** A page of the dashboard. Its parameters must be percent-encoded. */
+  readonly link?: { readonly url: string; readonly label: string } | undefined;
+}
+
+/** With milliseconds, because a schedule that catches up can fail and recover within a second. */
+export const formatEventTime = (atMs: number): string =>
+  `Time: ${new Date(atMs).toISOString().slice(0, -1).replace('T', ' ')} UTC`;
 
 const SLACK_ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;' };
 /** An `@` that is not inside an email address, and the `]` of a Markdown link or link definition. */
 const MENTION_OR_LINK = /(?<![A-Za-z0-9])@(?=\S)|\](?=[(:])/g;
 const ZERO_WIDTH_SPACE = '\u200b';
+/** The colon of a scheme, and the last dot of a host name before a path. Services also link a URL without a scheme. */
+const URL_PUNCTUATION = /(?<=https?):(?=\/\/)|\.(?=\p{L}[\p{L}\d-]{1,62}(?::\d+)?\/)/giu;
+
+/**
+ * The preview of a callback's URL would run its job. Slack has fields against previews, but other services that accept
+ * its format ignore or reject them.
+ */
+const interruptUrls = (text: string): string => text.replace(URL_PUNCTUATION, `$&${ZERO_WIDTH_SPACE}`);
 
 /**
  * Slack uses `&`, `<` and `>` for mentions and links, and decodes only these three entities:
@@ -17,10 +37,11 @@ const ZERO_WIDTH_SPACE = '\u200b';
  * https://developers.mattermost.com/integrate/webhooks/incoming/
  * https://developers.mattermost.com/integrate/slash-commands/slack
  */
-export const buildSlackMessage = (text: string, link?: string, label = 'Show the runs') => ({
+export const buildSlackMessage = ({ text, atMs, link }: ChatMessage) => ({
   text:
-    escapeEntities(text).replace(MENTION_OR_LINK, `$&${ZERO_WIDTH_SPACE}`) +
-    (link ? `\n<${escapeEntities(link)}|${label}>` : ''),
+    escapeEntities(interruptUrls(text)).replace(MENTION_OR_LINK, `$&${ZERO_WIDTH_SPACE}`) +
+    `\n${formatEventTime(atMs)}` +
+    (link ? `\n<${escapeEntities(link.url)}|${link.label}>` : ''),
 });
 
 const escapeEntities = (text: string): string =>
@@ -37,8 +58,9 @@ const DISCORD_MARKUP = /[\\*_~`|<>[\]@]|(?<=^ *)[#+-]|(?<=^ *\d+)\.(?= )|:(?=\/\
  * Discord rejects longer content, and suppresses all mentions if `allowed_mentions.parse` is empty:
  * https://docs.discord.com/developers/resources/webhook#execute-webhook
  */
-export function buildDiscordMessage(text: string, link?: string) {
-  const suffix = link && link.length < DISCORD_CONTENT_CHARS_MAX / 2 ? `\n<${link}>` : '';
+export function buildDiscordMessage({ text, atMs, link }: ChatMessage) {
+  const linkLine = link && link.url.length < DISCORD_CONTENT_CHARS_MAX / 2 ? `\n<${link.url}>` : '';
+  const suffix = `\n${formatEventTime(atMs)}${linkLine}`;
   const escaped = text.slice(0, DISCORD_CONTENT_CHARS_MAX + 1).replace(DISCORD_MARKUP, '\\$&');
   const content = truncateEscaped(escaped, DISCORD_CONTENT_CHARS_MAX - suffix.length) + suffix;
   return { content, allowed_mentions: { parse: [] } };
@@ -68,9 +90,11 @@ function fitToBytes(text: string, suffix: string, bytesMax: number): string {
 }
 
 /** Even in plain text, services expand `@name`, `<@id>`, `<at …>`, `<a …>` and `[…](…)`, which have no escape. */
-export function buildPlainText(text: string, link?: string, bytesMax = TEXT_BYTES_MAX): string {
-  const suffix = link && link.length < bytesMax / 4 ? `\n${link}` : '';
-  return fitToBytes(PREFIX + text.replace(/[@<]|\](?=\()/g, `$&${ZERO_WIDTH_SPACE}`), suffix, bytesMax);
+export const interruptMarkup = (text: string): string => text.replace(/[@<]|\](?=[(:])/g, `$&${ZERO_WIDTH_SPACE}`);
+
+export function buildPlainText({ text, atMs, link }: ChatMessage, bytesMax = TEXT_BYTES_MAX): string {
+  const linkLine = link && link.url.length < bytesMax / 4 ? `\n${link.url}` : '';
+  return fitToBytes(PREFIX + interruptMarkup(interruptUrls(text)), `\n${formatEventTime(atMs)}${linkLine}`, bytesMax);
 }
 
 /** Bounds the size that the blocks add to a card. The last block has all remaining lines. */
@@ -80,12 +104,12 @@ const TEAMS_BLOCKS_MAX = 30;
  * A `TextRun` has no Markdown (microsoft/AdaptiveCards, schemas/src/elements/inlines/TextRun.json), and a mention would
  * need an entity in the card.
  */
-export function buildTeamsMessage(text: string, link?: string, title?: string) {
-  const lines = fitToBytes(PREFIX + text, '', TEXT_BYTES_MAX).split('\n');
+export function buildTeamsMessage({ text, atMs, link }: ChatMessage) {
+  const lines = fitToBytes(PREFIX + text, `\n${formatEventTime(atMs)}`, TEXT_BYTES_MAX).split('\n');
   const body = [...lines.slice(0, TEAMS_BLOCKS_MAX - 1), lines.slice(TEAMS_BLOCKS_MAX - 1).join(' ')]
     .filter((line) => line !== '')
     .map((line) => ({ type: 'RichTextBlock', inlines: [{ type: 'TextRun', text: line }] }));
-  const actions = link ? [{ type: 'Action.OpenUrl', title, url: link }] : [];
+  const actions = link ? [{ type: 'Action.OpenUrl', title: link.label, url: link.url }] : [];
   const content = { type: 'AdaptiveCard', version: '1.2', body, actions };
   return { type: 'message', attachments: [{ contentType: 'application/vnd.microsoft.card.adaptive', content }] };
 }

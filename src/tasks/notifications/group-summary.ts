@@ -1,5 +1,6 @@
 import type { AttemptRef } from '../evolve/event.ts';
 import type { TaskId } from '../task.ts';
+import type { SummaryLines } from './summary-content.ts';
 
 /** How long a summary collects failures, and how long a group outlasts its last message. */
 export const FAILURE_SUMMARY_DELAY_MS = 300_000;
@@ -14,8 +15,8 @@ export interface FailureSummary {
   readonly isNew: boolean;
   readonly count: number;
   readonly sinceMs: number;
-  /** The first tasks that it counts. Absent in a summary of one job type. */
-  readonly names?: readonly string[];
+  /** Absent in a summary of the one-time jobs of one type. */
+  readonly lines?: SummaryLines;
 }
 
 export type RunEnd = Pick<AttemptRef, 'taskId' | 'run'> & { readonly type: string };

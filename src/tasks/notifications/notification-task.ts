@@ -1,9 +1,9 @@
 import { isMailUrl } from '../callbacks/mail-url.ts';
 import type { TaskCreated, TaskUpdated } from '../evolve/event.ts';
-import type { NotificationFormat } from '../fields/choices.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { Precondition } from '../log/entry.ts';
 import type { Callback, TaskDefinition } from '../task.ts';
+import type { NotificationFormat } from './formats.ts';
 import { formatOf, type Message, successRuleOf } from './formats.ts';
 import { NOTIFICATION_TAG } from './notification-tag.ts';
 import type { Placement } from './recipient-groups.ts';
@@ -25,12 +25,13 @@ export type NotificationLabels = Pick<TaskDefinition, 'namespace' | 'tags'>;
 
 interface NotificationContent extends NotificationLabels, Message {
   readonly name: string;
-  readonly atMs: number;
+  /** By default, the notification is due at the time of its event. */
+  readonly dueAtMs?: number;
 }
 
 export function buildNotificationTask(
   receiver: NotificationRecipient,
-  { namespace, name, tags, atMs, ...message }: NotificationContent,
+  { namespace, name, tags, dueAtMs, ...message }: NotificationContent,
 ): TaskDefinition {
   // A mail has neither HTTP headers nor a signature, so it does not depend on their secrets.
   const {
@@ -38,6 +39,7 @@ export function buildNotificationTask(
     headers = {},
     signature,
   }: NotificationRecipient = isMailUrl(receiver.url) ? { url: receiver.url } : receiver;
+  const atMs = dueAtMs ?? message.atMs;
   const successIf = successRuleOf(receiver);
   return {
     ...(namespace === undefined ? {} : { namespace }),

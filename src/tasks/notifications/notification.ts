@@ -9,7 +9,7 @@ import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { TaskDefinition, TaskId } from '../task.ts';
 import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
 import type { FailureGroups } from './failure-groups.ts';
-import { formatOf } from './formats.ts';
+import { formatOf, getSendingLevel } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
 import {
   buildNotificationTask,
@@ -19,15 +19,9 @@ import {
   toNotificationEvent,
 } from './notification-task.ts';
 import type { Placement } from './recipient-groups.ts';
-import {
-  buildLink,
-  buildRunMessage,
-  buildSummaryMessage,
-  formatShortLabel,
-  KIND_PLURALS,
-  type NotificationKind,
-} from './run-content.ts';
+import { buildLink, buildRunMessage, buildSummaryMessage, formatSummaryName, KIND_PLURALS } from './run-content.ts';
 import { hasFailure, isRunEndEvent, type RunEndEvent } from './run-end.ts';
+import type { NotificationKind } from './summary-content.ts';
 
 /**
  * Notifications about executions that have ended. A notification is an ordinary task that is due immediately, and is
@@ -61,14 +55,17 @@ export function addNotifications(
   const isFailure = end.type !== 'ExecutionSucceeded';
   const { calls, requires } = isFailure ? planFailureNotification(task, context) : planSuccessNotifications(task);
   if (calls.length + requires.length === 0) return decision;
+  const recoveries: Precondition[] = [];
   const notifications = calls.map((call): TaskCreated | TaskUpdated => {
     const { taskId, summary } = placeMessage(task, end, call, context);
+    // A summary must not announce the recovery of a decision that is rejected.
+    for (const id of summary?.lines?.unconfirmedIds ?? []) recoveries.push({ type: 'failure-untold', taskId: id });
     const definition = buildRunNotification(task, execution, end, call, context, summary);
     return toNotificationEvent({ taskId, summary }, definition, context.nowMs);
   });
   return {
     ...decision,
-    requires: [...decision.requires, ...notifications.map(requireUnsent), ...requires],
+    requires: [...decision.requires, ...notifications.map(requireUnsent), ...requires, ...recoveries],
     events: [
       ...decision.events.map((event): TaskEvent => (event === end && isFailure ? { ...end, isTold: true } : event)),
       ...notifications,
@@ -100,14 +97,22 @@ function placeMessage(
   const { url, format, headers, isDefault } = call;
   const { namespace, name, signature } = task.definition;
   const { groupBy } = formatOf(call);
-  if (groups !== undefined && groupBy === 'recipient') {
+  if (groups === undefined || groupBy === 'none' || (groupBy === 'job' && !isGroupable(task, end, call)))
+    return { taskId: nextTaskId(), summary: null };
+  const scheduleId = task.definition.schedule.kind === 'once' ? null : task.taskId;
+  if (groupBy === 'recipient' || scheduleId !== null) {
     // A namespace's tokens can read the summaries to its tasks' own URLs, but not those to the node's URL.
     const scope = isDefault === true ? null : { namespace };
-    const key = JSON.stringify([scope, url, kindOf(end, call), isMailUrl(url) ? null : [format, headers, signature]]);
-    return groups.byRecipient.add(key, end, formatShortLabel(task), nowMs, nextTaskId);
+    const kind = kindOf(end, call);
+    const request = isMailUrl(url) ? null : [format, headers, signature];
+    const key = JSON.stringify([scope, url, request, kind === 'success', groupBy === 'job' ? [namespace, name] : null]);
+    return groups.byRecipient.add(
+      key,
+      end,
+      { kind, scheduleId, name: formatSummaryName(task), atMs: nowMs },
+      nextTaskId,
+    );
   }
-  if (groups === undefined || groupBy === 'none' || !isGroupable(task, end, call))
-    return { taskId: nextTaskId(), summary: null };
   const error = hasFailure(end) ? end.errorType || (end.error ?? end.status) : null;
   const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, end.type, error]);
   const summary = groups.add(key, end, nowMs, nextTaskId);
@@ -135,7 +140,7 @@ function planFailureNotification(
   const { url, ...options } = definition.onFailure ?? common;
   if (url === null || failureTold === true) return NO_NOTIFICATIONS;
   // The task's own settings have passed the feature gates. It is not marked as notified, so a later failure alerts.
-  if (definition.onFailure === undefined && level < formatOf(common).since) {
+  if (definition.onFailure === undefined && level < getSendingLevel(common)) {
     onUnsupported?.(`failure of task ${taskId}`);
     return NO_NOTIFICATIONS;
   }
@@ -200,23 +205,25 @@ function buildRunNotification(
   const kind = kindOf(end, call);
   const isByJob = formatOf(call).groupBy === 'job' && isGroupable(task, end, call);
   const baseUrl = dashboardUrl?.();
-  const link = baseUrl ? buildLink(baseUrl, isByJob ? 'job' : summary === null ? 'run' : 'all', task, end) : undefined;
-  const message = buildRunMessage(task, execution, end, kind === 'recovery');
+  const hasSchedules = kind !== 'success' && (summary?.lines?.schedules.length ?? 0) > 0;
+  const runs = isByJob ? 'job' : summary === null ? 'run' : 'all';
+  const link = baseUrl ? buildLink(baseUrl, hasSchedules ? 'schedules' : runs, task, end) : undefined;
+  const message = buildRunMessage(task, execution, end, kind === 'recovery', nowMs);
   if (summary === null) {
     const name = `${kind} of ${nameOf(task)}`;
-    const notification = buildNotificationTask(recipient, { name, ...labels, ...message, link, atMs: nowMs });
+    const notification = buildNotificationTask(recipient, { name, ...labels, ...message, link });
     // A failed job stays as long as other tasks.
     const inherits = kind !== 'failure' && level >= FEATURE_LEVELS.notificationRetention;
     return inherits ? inheritJobRetention(notification, task) : notification;
   }
   // The tasks can have different tags, and a token for one of them must not read the name or error of another.
   return buildNotificationTask(recipient, {
-    name: `${KIND_PLURALS[kind]} of ${isByJob ? nameOf(task) : 'several tasks'}`,
+    name: `${KIND_PLURALS[summary.lines?.counts.failure ? 'failure' : kind]} of ${isByJob ? nameOf(task) : 'several tasks'}`,
     ...labels,
     tags: [],
     ...buildSummaryMessage(summary, kind, task, end, message),
     link,
-    atMs: summary.dueAtMs,
+    dueAtMs: summary.dueAtMs,
   });
 }
 

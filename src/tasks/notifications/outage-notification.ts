@@ -62,11 +62,11 @@ export function buildBacklogNotification(
     atMs: nowMs,
   };
   if (summary === null) return buildNotificationTask(receiver, content);
-  const { count, names = [], dueAtMs } = summary;
+  const { count, dueAtMs } = summary;
   const heading = `${count} more ${count === 1 ? 'target has' : 'targets have'} waiting runs${where}`;
-  const lines = [heading, `The latest: ${text}`, ...names.map((name) => `- ${name}`)];
+  const lines = [heading, `The latest: ${text}`, ...(summary.lines?.counted ?? []).map(({ name }) => `- ${name}`)];
   // A token for one tag must not read the targets of another.
-  return buildNotificationTask(receiver, { ...content, tags: [], text: lines.join('\n'), atMs: dueAtMs });
+  return buildNotificationTask(receiver, { ...content, tags: [], text: lines.join('\n'), dueAtMs });
 }
 
 const pointToTargets = (dashboardUrl: string | null): Pick<Message, 'details' | 'link'> => ({

@@ -9,9 +9,9 @@ import {
   type RunEnd,
 } from './group-summary.ts';
 import { isRunEndEvent } from './run-end.ts';
+import { SummaryContent, type SummaryEvent } from './summary-content.ts';
 
 const SINGLE_MESSAGES_MAX = 5;
-const SUMMARY_NAMES_MAX = 20;
 
 /** A backlog alert is counted like the end of a run. */
 type Reported = RunEnd | Pick<WaitingTold, 'target'>;
@@ -22,9 +22,7 @@ const formatUnappliedKey = (taskId: TaskId, end: Reported): string =>
 interface Summary {
   readonly taskId: TaskId;
   readonly sinceMs: number;
-  count: number;
-  /** The number of counted runs for each listed task name. */
-  readonly names: Map<string, number>;
+  readonly content: SummaryContent;
 }
 
 interface Group {
@@ -37,7 +35,7 @@ interface Group {
 interface UnappliedEnd {
   readonly group: Group;
   readonly summary: Summary | null;
-  readonly name: string;
+  readonly event: SummaryEvent;
   /** A result can be reported twice, and either decision can be the one that is applied. */
   decisions: number;
 }
@@ -55,26 +53,35 @@ export interface Placement {
  * The decision that records the end also writes that task, and requires that a summary is still unsent. Forgetting a
  * group, after an election or beyond the limit, therefore causes more messages but loses nothing. A count includes the
  * decisions in flight, so it can be too high by those that are then rejected, but never too low.
+ *
+ * Invariant: ordered by their stated times, the messages never leave a failing schedule as recovered, unless a later
+ * summary refers to the list of failing tasks.
  */
 export class RecipientGroups {
   readonly #groups = new Map<string, Group>();
   /** By `formatUnappliedKey`. */
   readonly #unapplied = new Map<string, UnappliedEnd>();
 
-  add(key: string, end: Reported, name: string, nowMs: number, nextTaskId: () => TaskId): Placement {
+  add(key: string, end: Reported, event: SummaryEvent, nextTaskId: () => TaskId): Placement {
+    const nowMs = event.atMs;
     const group = this.#open(key, nowMs);
-    if (group.singleMessages < SINGLE_MESSAGES_MAX) {
+    // Beside an open summary, a single message would leave an outdated state in it.
+    if (group.summary === null && group.singleMessages < SINGLE_MESSAGES_MAX) {
       const taskId = nextTaskId();
-      this.#track(taskId, end, { group, summary: null, name, decisions: 0 });
+      this.#track(taskId, end, { group, summary: null, event, decisions: 0 });
       return { taskId, summary: null };
     }
     const unsent = nowMs < group.atMs ? group.summary : null;
-    const summary: Summary = unsent ?? { taskId: nextTaskId(), sinceMs: nowMs, count: 0, names: new Map() };
+    const summary: Summary = unsent ?? { taskId: nextTaskId(), sinceMs: nowMs, content: new SummaryContent() };
     group.summary = summary;
     group.atMs = summary.sinceMs + FAILURE_SUMMARY_DELAY_MS;
-    this.#track(summary.taskId, end, { group, summary, name, decisions: 0 });
-    const names = [...summary.names.keys()];
-    return { taskId: summary.taskId, summary: { ...summary, names, dueAtMs: group.atMs, isNew: unsent === null } };
+    this.#track(summary.taskId, end, { group, summary, event, decisions: 0 });
+    const { taskId, sinceMs, content } = summary;
+    const lines = content.toLines(event);
+    return {
+      taskId,
+      summary: { taskId, sinceMs, count: content.count, lines, dueAtMs: group.atMs, isNew: unsent === null },
+    };
   }
 
   #open(key: string, nowMs: number): Group {
@@ -86,7 +93,8 @@ export class RecipientGroups {
   #track(taskId: TaskId, end: Reported, added: UnappliedEnd): void {
     const key = formatUnappliedKey(taskId, end);
     const tracked = this.#unapplied.get(key) ?? added;
-    if (tracked === added) changeCount(added, 1);
+    if (tracked === added && added.summary === null) added.group.singleMessages += 1;
+    else if (tracked === added) added.summary?.content.add(added.event);
     tracked.decisions += 1;
     this.#unapplied.set(key, tracked);
   }
@@ -108,23 +116,17 @@ export class RecipientGroups {
     const tracked = this.#unapplied.get(key);
     if (tracked === undefined) return;
     tracked.decisions -= 1;
-    if (result.applied || tracked.decisions === 0) this.#unapplied.delete(key);
+    const { group, summary, event } = tracked;
+    if (result.applied || tracked.decisions === 0) {
+      this.#unapplied.delete(key);
+      summary?.content.settle(event, result.applied);
+    }
     if (result.applied) return;
-    if (tracked.decisions === 0) changeCount(tracked, -1);
-    const { group } = tracked;
+    if (summary === null) group.singleMessages -= 1;
     // The summary was claimed, was changed by a client, or was never created.
     const isClosed = result.failed.type === 'task-due' && result.failed.taskId === group.summary?.taskId;
-    if (isClosed || group.summary?.count === 0) group.summary = null;
+    // It names a recovery that did not happen, which could reject all further decisions.
+    const isUntrue = result.failed.type === 'failure-untold' && 'run' in end && result.failed.taskId !== end.taskId;
+    if (isClosed || (isUntrue && summary === group.summary) || group.summary?.content.count === 0) group.summary = null;
   }
-}
-
-function changeCount({ group, summary, name }: UnappliedEnd, change: 1 | -1): void {
-  if (summary === null) {
-    group.singleMessages += change;
-    return;
-  }
-  summary.count += change;
-  const runs = (summary.names.get(name) ?? 0) + change;
-  if (runs <= 0) summary.names.delete(name);
-  else if (summary.names.has(name) || summary.names.size < SUMMARY_NAMES_MAX) summary.names.set(name, runs);
 }

@@ -1,5 +1,7 @@
 import { toSingleLine } from '../../lib/text/untrusted-text.ts';
 import { destinationOf, originOf } from '../callbacks/destination.ts';
+import { maskValues } from '../callbacks/redact-secrets.ts';
+import type { ExecutionFailed, RunStalled } from '../evolve/event.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType } from '../jobs/job-type.ts';
 import { maskUrl } from '../retries/outage.ts';
@@ -12,10 +14,12 @@ import {
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { TaskDefinition } from '../task.ts';
 import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
+import { listPossibleCredentials } from './callback-credentials.ts';
 import { linkToPage } from './dashboard-link.ts';
 import type { Message } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
 import { hasFailure, type RunEndEvent, STATE_BY_EVENT } from './run-end.ts';
+import type { NotificationKind, SummaryLines } from './summary-content.ts';
 
 /** Returned claims and deferrals are numbered like attempts, but do not count as such. */
 const attemptsOf = ({ withheld = 0 }: EndedRun, { attempt }: RunEndEvent): number => attempt - withheld;
@@ -51,10 +55,16 @@ const LATEST_TEXT_CHARS_MAX = 500;
 const appendExcerpt = (cause: string | null, excerpt: string): string =>
   [cause, toSingleLine(excerpt, EXCERPT_CHARS_MAX)].filter(Boolean).join(': ');
 
-function describeFailure(end: RunEndEvent): string | null {
-  const thrown = thrownErrorOf(end);
-  if (thrown !== null) return formatErrorMessage(thrown.type, thrown.message);
+/** An alert hides what its route hides, although the stored excerpt has it. */
+function describeFailure(task: TaskSummary, end: RunEndEvent): string | null {
   if (!hasFailure(end)) return reasonOf(end);
+  const credentials = listPossibleCredentials(task);
+  const thrown = thrownErrorOf(end);
+  if (thrown !== null) return maskValues(formatErrorMessage(thrown.type, thrown.message), credentials);
+  return describeResponse({ ...end, excerpt: end.excerpt && maskValues(end.excerpt, credentials) });
+}
+
+function describeResponse(end: ExecutionFailed | RunStalled): string | null {
   const { status, error } = end;
   const excerpt = end.excerpt ?? '';
   if (error === RESPONSE_REJECTED_ERROR) {
@@ -79,7 +89,18 @@ function formatTaskLabel({ taskId, definition }: TaskSummary): string {
   return `${label}${formatNamespace(definition)}`;
 }
 
-export const formatShortLabel = (task: TaskSummary): string => toSingleLine(formatTaskLabel(task), LABEL_CHARS_MAX);
+const formatShortLabel = (task: TaskSummary): string => toSingleLine(formatTaskLabel(task), LABEL_CHARS_MAX);
+
+/** A summary names a schedule, and counts one-time work by its job type or route. */
+export function formatSummaryName(task: TaskSummary): string {
+  const { definition } = task;
+  if (definition.schedule.kind !== 'once') return formatShortLabel(task);
+  const work =
+    getJobType(definition) === null
+      ? `One-time tasks for ${formatMaskedRoute(definition.callback.url)}`
+      : `Jobs of type ${definition.name}`;
+  return toSingleLine(work, LABEL_CHARS_MAX) + formatNamespace(definition);
+}
 
 /** The name of a job or a crontab line already says where it runs. */
 function formatTarget(definition: DefinitionSummary): string | null {
@@ -101,10 +122,10 @@ function formatRunText(subject: TaskSummary, run: EndedRun, end: RunEndEvent, is
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
   if (end.type === 'RunStalled')
-    return `${task} has been failing for an hour, and is still being retried: ${describeFailure(end)}`;
+    return `${task} has been failing for an hour, and is still being retried: ${describeFailure(subject, end)}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
   const attempts = attemptsOf(run, end);
-  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${describeFailure(end)}`;
+  return `${task} ${ended}${attempts > 1 ? ` after ${attempts} attempts` : ''}: ${describeFailure(subject, end)}`;
 }
 
 function formatSuccessDeadline(expected: TaskDefinition['expect']): string {
@@ -121,8 +142,6 @@ function reasonOf(end: RunEndEvent): string | null {
   return end.status === null ? `${end.error}: ${end.excerpt}` : `the target responded with ${end.status}`;
 }
 
-/** The event that a notification reports. */
-export type NotificationKind = 'failure' | 'recovery' | 'success';
 export const KIND_PLURALS = { failure: 'failures', recovery: 'recoveries', success: 'successes' } as const;
 
 const SUBJECT_BY_EVENT = {
@@ -135,50 +154,74 @@ const SUBJECT_BY_EVENT = {
 
 const formatMinute = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 
-export const buildRunMessage = (task: TaskSummary, run: EndedRun, end: RunEndEvent, isRecovery: boolean): Message => ({
+export const buildRunMessage = (
+  task: TaskSummary,
+  run: EndedRun,
+  end: RunEndEvent,
+  isRecovery: boolean,
+  atMs: number,
+): Message => ({
+  atMs,
   body: buildRunBody(task, run, end, isRecovery),
   text: formatRunText(task, run, end, isRecovery),
   subject: `Task ${formatShortLabel(task)} ${isRecovery ? 'has recovered' : SUBJECT_BY_EVENT[end.type]}`,
   details: `Due: ${formatMinute(run.scheduledAtMs)}\nHistory: xcron task history ${task.taskId}`,
 });
 
-/** `task`, `end` and `latest` belong to the latest run that the summary counts. */
+/** `subject`, `end` and `latest` belong to the latest run that the summary counts. */
 export function buildSummaryMessage(
-  { count, sinceMs, names }: FailureSummary,
+  { count, sinceMs, lines }: FailureSummary,
   kind: NotificationKind,
-  { definition }: TaskSummary,
+  subject: TaskSummary,
   end: RunEndEvent,
   latest: Message,
 ): Message {
-  const { body } = latest;
+  const { body, atMs } = latest;
+  const { definition } = subject;
   const since = `since ${formatMinute(sinceMs)}`;
-  if (names !== undefined) {
-    const lines = [
-      `${count} more task ${count === 1 ? kind : KIND_PLURALS[kind]} ${since}`,
-      `The latest: ${toSingleLine(latest.text, LATEST_TEXT_CHARS_MAX)}`,
-      names.length < count ? 'The tasks include:' : 'The tasks:',
-      ...names.map((name) => `- ${name}`),
-    ];
-    return { body, text: lines.join('\n') };
+  if (lines !== undefined) {
+    const text = `${formatSummary(lines, since)}\nThe latest: ${toSingleLine(latest.text, LATEST_TEXT_CHARS_MAX)}`;
+    return { body, atMs, text };
   }
   const jobs = `${count} jobs of type ${definition.name}${formatNamespace(definition)}`;
-  if (kind !== 'failure') return { body, text: `${jobs} have recovered ${since}` };
+  if (kind !== 'failure') return { body, atMs, text: `${jobs} have recovered ${since}` };
   const failed =
     end.type === 'RunStalled'
       ? 'have been failing'
       : end.type === 'ExecutionDoubted'
         ? 'may have failed'
         : 'have failed';
-  return { body, text: `${jobs} ${failed} ${since}. The latest: ${describeFailure(end)}` };
+  return { body, atMs, text: `${jobs} ${failed} ${since}. The latest: ${describeFailure(subject, end)}` };
 }
 
-/** Links to the dashboard (ui/route.ts): to one run, to the runs of its job type, or to the runs of all tasks. */
+const KINDS = ['failure', 'recovery', 'success'] as const;
+const SCHEDULE_STATES = { failure: 'failing', recovery: 'recovered', success: 'succeeded' } as const;
+
+/** The schedules come first, because a chat service may cut the end. */
+function formatSummary({ counts, schedules, hasMoreSchedules, counted }: SummaryLines, since: string): string {
+  const nounOf = (kind: NotificationKind, count: number): string => (count === 1 ? kind : KIND_PLURALS[kind]);
+  const totals = KINDS.filter((kind) => counts[kind] > 0).map(
+    (kind, at) => `${counts[kind]} ${at === 0 ? 'more task ' : ''}${nounOf(kind, counts[kind])}`,
+  );
+  const formatTime = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
+  const list = counts.failure > 0 ? ' To see all that are failing: xcron task list --health failing' : '';
+  return [
+    `${totals.join(' and ')} ${since}`,
+    ...(hasMoreSchedules ? [`Not every schedule is named here.${list}`] : []),
+    ...schedules.map(({ name, kind, atMs }) => `- ${name}: ${SCHEDULE_STATES[kind]} at ${formatTime(atMs)}`),
+    ...counted.map(({ name, kind, count }) => `- ${name}: ${count} ${nounOf(kind, count)}`),
+  ].join('\n');
+}
+
+/** Links to the dashboard (ui/route.ts): to one run, the runs of its job type or of all tasks, or failing schedules. */
 export function buildLink(
   dashboardUrl: string,
-  scope: 'run' | 'job' | 'all',
+  scope: 'run' | 'job' | 'all' | 'schedules',
   { taskId, definition }: TaskSummary,
   { type, run }: RunEndEvent,
 ): Message['link'] {
+  if (scope === 'schedules')
+    return linkToPage(dashboardUrl, 'tasks?state=failing&recurring=true', 'Show failing schedules');
   // A run that missed its deadline may never have started.
   if (scope === 'run' && type === 'SuccessMissed') return linkToPage(dashboardUrl, `tasks/${taskId}`, 'Show the task');
   if (scope === 'run') return linkToPage(dashboardUrl, `tasks/${taskId}/runs/${run}`, 'Show the run');

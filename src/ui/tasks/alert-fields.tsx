@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
-import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/fields/choices.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/notifications/formats.ts';
 import type { ApiClient } from '../api/client.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';

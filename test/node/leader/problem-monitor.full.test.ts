@@ -152,7 +152,8 @@ test("the leader's reserve refuses new one-time work, but neither schedules nor 
     { ...CREATE, idempotency: { key, fingerprint: 'same' } },
     { type: 'PutTask', draft: { ...ONE_TIME, key }, version: null },
   ];
-  hosts.set(nodeId, hostWith(1.01));
+  // No member has enough room to take over.
+  for (const member of NODE_IDS) hosts.set(member, hostWith(1.01));
   assert.deepEqual(await submit(CREATE, ...createKeyed('a')), Array(3).fill('committed'));
   hosts.set(nodeId, hostWith(0.99));
   assert.deepEqual(await submit(CREATE, ...createKeyed('b')), Array(3).fill(nodeId));

@@ -52,7 +52,7 @@ for (const fields of [{ delivery: 'at_most_once' }, { retry: { attempts: 3 } }, 
     await bootAt(HOUR_MS + 6 * MINUTE_MS);
     assert.deepEqual([await takeAll(), await listMissed()], [[], ['01:00 01:00 no_sender']]);
     assert.deepEqual(await listAlerts(), [
-      `Task ${id} (/etc/crontab:7) has failed: given_up: the run was missed, because it could not start within 5m`,
+      `Task ${id} (/etc/crontab:7) has failed: given_up: the run was missed, because it could not start within 5m\nTime: 2027-01-01 01:06:00.000 UTC`,
     ]);
   });
 

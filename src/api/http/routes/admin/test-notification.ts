@@ -3,10 +3,9 @@ import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { scopeCallbackRules } from '../../../../node/delivery/validate-callback.ts';
 import { isMailAddress, isMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
-import { NOTIFICATION_FORMATS } from '../../../../tasks/fields/choices.ts';
 import { HEADER_NAME_SCHEMA, URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
 import { TASK_FIELDS } from '../../../../tasks/fields/task-fields.ts';
-import { formatOf, successRuleOf } from '../../../../tasks/notifications/formats.ts';
+import { formatOf, NOTIFICATION_FORMATS, successRuleOf } from '../../../../tasks/notifications/formats.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { NotificationRecipient } from '../../../../tasks/notifications/notification-task.ts';
 import type { Task } from '../../../../tasks/task.ts';
@@ -109,10 +108,11 @@ export const testNotificationRoute = defineRoute({
       tags = caller.tags ?? [],
     } = task !== null && usesNodeUrl(input, task) ? inheritForNodeUrl(task, rules) : (task?.definition ?? {});
     const taskRules = namespace === undefined ? rules : scopeCallbackRules(rules, namespace);
+    const body = formatOf(to).build({ ...TEST_MESSAGE, atMs: context.clock.nowMs() });
     const draft =
       isMailUrl(to.url) || isMailAddress(to.url)
-        ? draftMailTest(to, tags, defaults, usesNodeUrl(input, task) ? null : taskRules)
-        : draftRequestTest({ ...to, ...(signature !== undefined && { signature }) }, tags, defaults, taskRules);
+        ? draftMailTest(to, body, tags, defaults, usesNodeUrl(input, task) ? null : taskRules)
+        : draftRequestTest({ ...to, ...(signature !== undefined && { signature }) }, body, tags, defaults, taskRules);
     if (!draft.ok) return draft.error;
     const outcome = await node.submit(
       {
@@ -137,6 +137,7 @@ const commonFields = (tags: readonly string[]) => ({
 /** The notification passes the same validation as a task that a client creates. */
 function draftRequestTest(
   recipient: NotificationRecipient,
+  body: object,
   tags: readonly string[],
   defaults: ApiContext['defaults'],
   rules: ApiContext['rules'],
@@ -144,7 +145,7 @@ function draftRequestTest(
   const { url, headers, signature } = recipient;
   const fields = {
     ...commonFields(tags),
-    callback: { url, headers, body: formatOf(recipient).build(TEST_MESSAGE) },
+    callback: { url, headers, body },
     retry: { attempts: 1 },
     give_up_after: `${EXPIRES_AFTER_MS}ms`,
     signature,
@@ -157,6 +158,7 @@ function draftRequestTest(
 /** A `mailto:` URL is no valid callback, so it is checked as a notification URL. The node's own URLs have no `rules`. */
 function draftMailTest(
   { url }: NotificationRecipient,
+  body: object,
   tags: readonly string[],
   { timezone }: ApiContext['defaults'],
   rules: ApiContext['rules'] | null,
@@ -167,7 +169,7 @@ function draftMailTest(
     ...TASK_FIELD_DEFAULTS,
     ...commonFields(tags),
     timezone,
-    callback: { url, method: 'POST', headers: {}, body: JSON.stringify(formatOf({ url }).build(TEST_MESSAGE)) },
+    callback: { url, method: 'POST', headers: {}, body: JSON.stringify(body) },
     retry: { ...TASK_FIELD_DEFAULTS.retry, attempts: 1 },
     giveUpAfterMs: EXPIRES_AFTER_MS,
     onFailure: { url: null },

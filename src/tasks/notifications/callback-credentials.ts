@@ -1,0 +1,50 @@
+import { parseWorkerTarget } from '../callbacks/receiver.ts';
+import { SECRET_REFERENCE_PREFIX } from '../callbacks/redact-secrets.ts';
+import { normalizePathIds } from '../retries/outage.ts';
+import type { Callback } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
+
+/** Shorter values, such as `1` or `en`, would hide unrelated words of an error. */
+const VALUE_CHARS_MIN = 6;
+/** The same for a value that has a digit or a revealing name. */
+const LIKELY_VALUE_CHARS_MIN = 4;
+const CREDENTIAL_NAME = /auth|code|key|pass|pw|secret|sig|token/i;
+const PUBLIC_HEADER = /^(?:accept(?:-.+)?|cache-control|content-.+|host|user-agent)$/i;
+const BASIC_LOGIN = /^basic +((?:[a-z\d+/]{4})*(?:[a-z\d+/]{2,3})?)=*$/i;
+
+type NamedValue = readonly [name: string, value: string];
+
+/**
+ * Lists the literal values of a task's requests that could be credentials. An error page often repeats them. Former
+ * callbacks count too, because the task may have been updated during its attempt.
+ */
+export function listPossibleCredentials({ definition, records }: TaskSummary): readonly string[] {
+  const callbacks = [definition.callback, ...records.flatMap(({ sent }) => sent?.callback ?? [])];
+  const values = callbacks.flatMap(({ url, headers }) => [...listUrlValues(url), ...listHeaderValues(headers)]);
+  return [...new Set(values.filter(mayBeCredential).map(([, value]) => value))];
+}
+
+function mayBeCredential([name, value]: NamedValue): boolean {
+  const charsMin = /\d/.test(value) || CREDENTIAL_NAME.test(name) ? LIKELY_VALUE_CHARS_MIN : VALUE_CHARS_MIN;
+  return value.length >= charsMin && !value.includes(SECRET_REFERENCE_PREFIX);
+}
+
+function listUrlValues(url: string): readonly NamedValue[] {
+  if (!URL.canParse(url) || parseWorkerTarget(url) !== null) return [];
+  const { pathname, searchParams, password } = new URL(url);
+  const masked = pathname.split('/').filter((segment) => normalizePathIds(segment) !== segment);
+  // A parameter without a value can be a token itself, as in `?TOKEN`.
+  const bare = [...searchParams].filter(([, value]) => /^=*$/.test(value)).map(([name]) => name);
+  return [...searchParams, ...[...masked, ...bare, password].map((value): NamedValue => ['', value])];
+}
+
+/** A server may repeat only the token of `Bearer TOKEN`, one cookie, or the password of a login. */
+function listHeaderValues(headers: Callback['headers']): readonly NamedValue[] {
+  return Object.entries(headers).flatMap(([name, value]) => {
+    if (PUBLIC_HEADER.test(name)) return [];
+    const password = atob(BASIC_LOGIN.exec(value)?.[1] ?? '').replace(/^[^:]*:/, '');
+    const credential = /authorization$/i.test(name) ? value.replace(/^\w+ +/, '') : value;
+    const parts = credential.split(/[;,] */).map((part) => part.replace(/^[\w.-]+=(?=[^=])/, ''));
+    return [credential, ...parts, password].map((part): NamedValue => [name, part]);
+  });
+}

@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { NOTIFICATION_FORMATS } from '../../src/tasks/notifications/formats.ts';
+import { randomizedTest } from '../support/randomized.ts';
+import { CHAT, GroupScenario } from './group-scenario.ts';
+import { draft, responseOutcome } from './scenario.ts';
+
+const MAIL = { url: 'mailto:ops@example.com' };
+const RECIPIENTS = [MAIL, ...NOTIFICATION_FORMATS.map((format) => ({ ...CHAT, format }))];
+const ORIGIN = 'https://shop.example';
+
+/** Returns the body of the alert. `next` replaces the callback during the attempt. */
+function alertOf(request: object, response: object, onFailure: object = MAIL, next?: object) {
+  const given = new GroupScenario();
+  const callback = { ...draft().callback, ...request };
+  const id = given.start({ name: 'sync', schedule: '* * * * *', delivery: 'at_most_once', callback, onFailure });
+  const changes = { callback: { ...callback, ...next } };
+  if (next !== undefined) assert.equal(given.when({ type: 'UpdateTask', version: null, changes }), null);
+  given.commit(given.decideEnd(id, { ...responseOutcome(400), ...response }));
+  return given.bodies[0];
+}
+const quote = (request: object, excerpt: string, next?: object): string =>
+  /with 400: (.*)/.exec(alertOf(request, { excerpt }, MAIL, next).text)[1];
+
+const PLACES = [
+  (token: string) => ({ url: `${ORIGIN}/cron/${encodeURIComponent(token)}` }),
+  (token: string) => ({ url: `${ORIGIN}/cron?lang=en&t=${encodeURIComponent(token)}` }),
+  (token: string) => ({ url: `${ORIGIN}/cron?${encodeURIComponent(token)}` }),
+  (token: string) => ({ headers: { 'x-shop': token } }),
+  (token: string) => ({ headers: { Authorization: `Bearer ${token}` } }),
+  (token: string) => ({ headers: { authorization: `Basic ${btoa(`ops:${token}`)}` } }),
+  (token: string) => ({ headers: { cookie: `lang=en; id=${token}` } }),
+];
+const ENCODINGS = [
+  (text: string) => text,
+  encodeURIComponent,
+  (text: string) => JSON.stringify(text).slice(1, -1).replaceAll('/', '\\/'),
+  (text: string) => text.replace(/\W/g, (one) => ({ '&': '&amp;', '<': '&lt;' })[one] ?? `&#${one.charCodeAt(0)};`),
+];
+const RESPONSES = [{}, { status: 200, verdict: 'mismatch' }, { thrown: { errorType: 'Error' } }];
+
+randomizedTest('no alert has a token of its request, however the target repeats or cuts it', () => {
+  // Only the token has the letters Q and J.
+  const tokens = fc.stringMatching(/^Q7[QJ0-9+/=&<"_.-]{6,40}J$/);
+  const choices = [PLACES, ENCODINGS, ENCODINGS, RESPONSES, RECIPIENTS].map((list) => fc.constantFrom(...list));
+  fc.assert(
+    fc.property(tokens, fc.nat(210), fc.nat(40), ...choices, (token, padding, cut, place, inner, outer, kind, to) => {
+      const parts = [token, token.slice(0, 8 + cut), token.slice(-8 - cut), token.slice(0, 4 + cut)];
+      const excerpt = ['x'.repeat(padding), ...parts.map((part) => outer(inner(part)))].join(' and ');
+      const body = alertOf(place(token), { ...kind, excerpt }, to);
+      assert.doesNotMatch(to.format === 'json' ? body.text : JSON.stringify(body), /[QJ]/);
+    }),
+    { numRuns: 500 },
+  );
+});
+
+test('short values and public headers stay readable, and short credentials do not', () => {
+  const url = `${ORIGIN}/v1/cron?page=1&lang=en&dry=false&pin=4711&key=abcd`;
+  const headers = { 'content-type': 'application/json', authorization: 'Bearer opensesame' };
+  assert.equal(quote({ url, headers }, url), `${ORIGIN}/v1/cron?page=1&lang=en&dry=false&pin=*&key=*`);
+  assert.equal(quote({ url, headers }, 'Bearer opensesame as application/json'), 'Bearer * as application/json');
+});
+
+test('an alert hides the token of a callback that was replaced during the attempt', () => {
+  assert.equal(quote({ url: `${ORIGIN}/?t=s3cret` }, 'bad s3cret', { url: ORIGIN }), 'bad *');
+});
+
+test('a JSON notification keeps its excerpt', () => {
+  const { response } = alertOf({ url: `${ORIGIN}/?t=s3cret` }, { excerpt: 's3cret' }, { url: CHAT.url });
+  assert.equal(response.excerpt, 's3cret');
+});

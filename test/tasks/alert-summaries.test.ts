@@ -1,0 +1,104 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { createRandom } from '../../src/sim/random.ts';
+import { FAILURE_SUMMARY_DELAY_MS } from '../../src/tasks/notifications/group-summary.ts';
+import type { TaskId } from '../../src/tasks/task.ts';
+import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
+import { CHAT, GroupScenario, jobOf } from './group-scenario.ts';
+import { draft, responseOutcome } from './scenario.ts';
+
+const MAIL = { url: 'mailto:ops@example.com', recovered: true };
+const HTTP = { name: null, callback: { ...draft().callback, url: 'https://shop.example/orders/7' }, onFailure: MAIL };
+
+class Schedules extends GroupScenario {
+  add(name: string, onFailure: object = MAIL): TaskId {
+    this.create({ ...jobOf('sync'), key: `shop:sync:${name}`, schedule: '* * * * * *', misfire: 'all', onFailure });
+    return this.taskId;
+  }
+
+  /** Decides the end of the open run, or of a new one. */
+  decideRun(id: TaskId, status: number) {
+    this.taskId = id;
+    if (this.task.openRuns.length === 0) assert.ok(this.after(1_000).claim());
+    return this.decideEnd(id, responseOutcome(status), this.task.runCount);
+  }
+
+  endAll(ids: readonly TaskId[], status: number): void {
+    assert.ok(this.commit(...ids.map((id) => this.decideRun(id, status))).every(Boolean));
+  }
+}
+
+test('a summary names a schedule among one-time work, which it counts by route and job type', () => {
+  const given = new Schedules();
+  for (let task = 0; task < 40; task += 1) given.fail(HTTP);
+  given.fail({ onFailure: MAIL }).endAll([given.add('nightly-backup')], 400);
+  assert.deepEqual(given.texts[5].split('\n', 4), [
+    '37 more task failures since 2027-01-01 00:00 UTC',
+    '- shop:sync:nightly-backup: failing at 00:00:01',
+    '- One-time tasks for shop.example/orders/*: 35 failures',
+    '- Jobs of type shop:mail: 1 failure',
+  ]);
+});
+
+test('one summary has the latest state of schedules that fail, recover and fail again', () => {
+  const given = new Schedules();
+  const ids = [...'abcdef'].map((name) => given.add(name));
+  for (const status of [400, 200, 400]) given.endAll(ids, status);
+  assert.equal(given.texts.length, 6);
+  assert.match(
+    given.texts[5],
+    /^7 more task failures and 6 recoveries since .*(\n- \S+: failing at .*){6}\nThe latest/,
+  );
+});
+
+test('a summary that cannot name every schedule names the failing ones first, and links to the list', () => {
+  const given = new Schedules();
+  given.dashboardUrl = 'https://xcron.example';
+  const ids = Array.from({ length: 30 }, (_, at) => given.add(`s${at}`));
+  given.endAll(ids, 400);
+  given.endAll(ids.slice(0, -1), 200);
+  assert.match(given.texts[5], /Not every schedule.*\n- shop:sync:s29: failing.*#\/tasks\?state=failing/s);
+});
+
+for (const recipient of [MAIL, { ...CHAT, recovered: true }])
+  randomizedTest(
+    `by their stated times, messages to ${recipient.url} never leave a failing schedule as recovered`,
+    () => {
+      for (const seed of seedsOfSuite(10, 200)) simulate(seed, recipient);
+    },
+  );
+
+/** Results are repeated, outdated or lost, leaders change, and messages are sent early, late and out of order. */
+function simulate(seed: number, onFailure: object): void {
+  const random = createRandom(seed, 'summaries');
+  const given = new Schedules();
+  const ids = Array.from({ length: 1 + random.below(15) }, (_, at) => given.add(`s${at}`, onFailure));
+  const inFlight = [];
+  const decide = () => inFlight.push(given.decideRun(random.pick(ids), random.pick([200, 400])));
+  const apply = () => given.commit(...inFlight.splice(0, 1 + random.below(4)));
+  const failOnce = () => inFlight.push(given.decideFailure(given.start({ ...jobOf('sync'), onFailure })));
+  function elect(): void {
+    given.commit(...inFlight.splice(0).slice(0, random.below(3)));
+    given.groups.clear();
+  }
+  function sendEarly(): void {
+    given.taskId = given.notifications.at(-1)?.taskId ?? ids[0];
+    if (given.notifications.length > 0) given.claim(FAILURE_SUMMARY_DELAY_MS);
+  }
+  const faults = [
+    elect,
+    sendEarly,
+    () => inFlight.pop(),
+    () => given.after(random.below(2 * FAILURE_SUMMARY_DELAY_MS)),
+  ];
+  for (let step = 0; step < 200; step += 1) {
+    given.after(1);
+    random.pick(random.chance(0.06) ? faults : [decide, decide, decide, decide, apply, apply, failOnce])();
+    const timeOf = (text: string): string => /^Time: .*/m.exec(text)[0];
+    const inbox = given.bodies.map(({ text }) => text).reverse();
+    const history = inbox.sort((a, b) => timeOf(a).localeCompare(timeOf(b))).join('\n');
+    const told = new Map([...history.matchAll(/:s(\d+)(?::| has) (fail|recover)/g)].map(([, at, is]) => [ids[at], is]));
+    for (const id of ids.filter((one) => given.state.task(one).failureTold))
+      assert.equal(told.get(id), 'fail', `seed ${seed}, schedule ${ids.indexOf(id)}:\n${history}`);
+  }
+}
