@@ -133,6 +133,7 @@ describe('alerts in the dashboard', () => {
     await page.getByText('SMTP 250').first().waitFor();
     await page.getByRole('link', { name: 'failure of export' }).first().click();
     await page.locator('.mail-text').getByText('the key is missing').waitFor();
+    await page.getByText('SMTP 250').first().waitFor();
 
     relay.server.close();
     await page.goto(editUrl);

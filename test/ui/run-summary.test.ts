@@ -53,6 +53,9 @@ test('a delay without a recorded reason has no cause, and a backfill run waits f
 test('the result of a run is that of its last attempt that was sent and has ended', () => {
   const failed = attempt({ result: 'failed', status: 503 });
   const later = [attempt({ result: 'withheld' }), attempt({ result: 'open' })];
-  assert.equal(describeResult(run({ attempts: [failed, ...later] })), 'HTTP 503');
-  assert.equal(describeResult(run({ attempts: later })), null);
+  assert.equal(describeResult(run({ attempts: [failed, ...later] }), null), 'HTTP 503');
+  const accepted = run({ attempts: [{ ...failed, status: 250 }] });
+  assert.equal(describeResult(accepted, 'https://example.com'), 'HTTP 250');
+  assert.equal(describeResult(accepted, 'smtp://relay'), 'SMTP 250');
+  assert.equal(describeResult(run({ attempts: later }), null), null);
 });

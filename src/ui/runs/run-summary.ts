@@ -57,12 +57,15 @@ export function lastAttemptDurationMs({ attempts, state }: Execution, nowMs: num
 }
 
 /** Describes the result of the last attempt that was sent and has ended. Returns null if there is none. */
-export function describeResult({ attempts }: Execution, isJob = false): string | null {
+export function describeResult({ attempts }: Execution, target: string | null, isJob = false): string | null {
   const last = attempts.findLast(({ result }) => result !== 'open' && result !== 'withheld');
   if (last === undefined) return null;
   if (last.result === 'lost') return 'the sending node failed';
   const message = formatHandlerMessage(last, isJob);
   if (message !== null) return message;
-  const parts = [!isJob && last.status && formatStatus(last.status), last.error && describeAttemptError(last.error)];
+  const parts = [
+    !isJob && last.status && formatStatus(last.status, target),
+    last.error && describeAttemptError(last.error),
+  ];
   return parts.filter(Boolean).join(': ') || null;
 }

@@ -1,3 +1,4 @@
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, ListedExecution } from '../api/responses.ts';
 import { Badge } from '../components/badge.tsx';
@@ -14,7 +15,7 @@ import { describeResult, lastAttemptDurationMs, summarizeQueuedWait, summarizeWa
 import { WaitCause } from './wait-cause.tsx';
 
 type ListedRun = ListedExecution | QueuedOccurrence;
-type Run = Execution | QueuedOccurrence;
+type Run = Execution | ListedRun;
 
 interface RunTableProps {
   readonly runs: readonly ListedRun[];
@@ -23,7 +24,7 @@ interface RunTableProps {
 
 /** Lists runs of several tasks. */
 export function RunTable({ runs, isOneJobType }: RunTableProps) {
-  const shared = buildRunColumns(useNow(), false);
+  const shared = buildRunColumns(useNow(), null);
   const columns = isOneJobType ? [...JOB_COLUMNS, ...shared] : [TASK_AND_TARGET_COLUMN, ...shared];
   return (
     <div class="run-table">
@@ -33,10 +34,10 @@ export function RunTable({ runs, isOneJobType }: RunTableProps) {
 }
 
 /** Lists runs of one task. */
-export function TaskRunTable({ runs, isJob }: { readonly runs: readonly Execution[]; readonly isJob: boolean }) {
+export function TaskRunTable({ runs, target }: { readonly runs: readonly Execution[]; readonly target: string }) {
   return (
     <div class="run-table">
-      <Table<Run> label="Runs" columns={buildRunColumns(useNow(), isJob)} rows={runs} keyOf={keyOf} />
+      <Table<Run> label="Runs" columns={buildRunColumns(useNow(), target)} rows={runs} keyOf={keyOf} />
     </div>
   );
 }
@@ -99,7 +100,8 @@ const TASK_AND_TARGET_COLUMN: Column<ListedRun> = {
   ),
 };
 
-const buildRunColumns = (nowMs: number, isJob: boolean): readonly Column<Run>[] => [
+/** `target` is for rows that do not name their own. */
+const buildRunColumns = (nowMs: number, target: string | null): readonly Column<Run>[] => [
   { title: 'Run', cell: (row) => (row.run === null ? <span class="quiet">not started</span> : <RunLink run={row} />) },
   { title: 'State', cell: (row) => (row.run === null ? <Badge tone="warn">queued</Badge> : <RunBadge run={row} />) },
   {
@@ -121,7 +123,17 @@ const buildRunColumns = (nowMs: number, isJob: boolean): readonly Column<Run>[] 
     },
   },
   { title: 'Attempts', isNumeric: true, cell: (row) => (row.run === null ? 0 : (row.attempts.at(-1)?.number ?? 0)) },
-  { title: 'Outcome', cell: (row) => (row.run === null ? null : describeResult(row, isJob || 'job' in row)) },
+  {
+    title: 'Outcome',
+    cell: (row) =>
+      row.run === null
+        ? null
+        : describeResult(
+            row,
+            'target' in row ? row.target : target,
+            parseWorkerTarget(target) !== null || 'job' in row,
+          ),
+  },
 ];
 
 function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number }) {

@@ -1,3 +1,4 @@
+import { MAIL_TARGET } from '../../tasks/callbacks/mail-url.ts';
 import { isTargetFailure } from '../../tasks/retries/outage.ts';
 import {
   describeAttemptError,
@@ -161,5 +162,5 @@ export function formatElapsed(ms: number): string {
   return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }
 
-/** The only status of a mail's attempt is 250 (RFC 5321 §4.2.2), which HTTP does not assign. */
-export const formatStatus = (status: number): string => `${status === 250 ? 'SMTP' : 'HTTP'} ${status}`;
+export const formatStatus = (status: number, target: string | null): string =>
+  `${target === MAIL_TARGET ? 'SMTP' : 'HTTP'} ${status}`;

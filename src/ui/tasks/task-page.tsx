@@ -142,6 +142,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
                 runs={items}
                 hasRun={task.run_count > 0}
                 isJob={isJob}
+                target={destinationOf(task).target}
                 isPaused={isSchedulingPaused || task.state === 'paused'}
               />
             )}

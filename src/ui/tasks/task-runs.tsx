@@ -23,13 +23,14 @@ interface TaskRunsProps {
   readonly client: ApiClient;
   readonly taskId: string;
   readonly isJob: boolean;
+  readonly target: string;
   /** The latest runs, newest first. */
   readonly runs: readonly Execution[];
   readonly hasRun: boolean;
   readonly isPaused: boolean;
 }
 
-export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob }: TaskRunsProps) {
+export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob, target }: TaskRunsProps) {
   return (
     <>
       <LatestAttempt client={client} runs={runs} isPaused={isPaused} isJob={isJob} />
@@ -37,7 +38,7 @@ export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob }: Task
         {runs.length === 0 ? (
           <EmptyState title={hasRun ? 'No stored runs' : 'No runs'} />
         ) : (
-          <TaskRunTable runs={runs.slice(0, countListedRuns())} isJob={isJob} />
+          <TaskRunTable runs={runs.slice(0, countListedRuns())} target={target} />
         )}
       </Panel>
       <DurationChart runs={runs} />
@@ -46,7 +47,7 @@ export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob }: Task
 }
 
 /** Shows the response, the error, the progress or the result of the latest attempt. */
-function LatestAttempt({ client, runs, isPaused, isJob }: Omit<TaskRunsProps, 'taskId' | 'hasRun'>) {
+function LatestAttempt({ client, runs, isPaused, isJob }: Omit<TaskRunsProps, 'taskId' | 'hasRun' | 'target'>) {
   const isInformative = ({ result, report, deferred }: Execution['attempts'][number]): boolean =>
     (result !== 'withheld' || deferred !== undefined) && (result !== 'open' || report !== null);
   const execution = runs.find(({ attempts }) => attempts.some(isInformative));

@@ -206,7 +206,7 @@ export function describeAttemptResult(attempt: Attempt, target: string | null): 
   const message = formatHandlerMessage(attempt, parseWorkerTarget(target) !== null);
   if (message !== null) return message;
   if (error !== null) return describeAttemptError(error);
-  return status === null || parseWorkerTarget(target) ? null : formatStatus(status);
+  return status === null || parseWorkerTarget(target) ? null : formatStatus(status, target);
 }
 
 function describeOutcome(attempt: Attempt, target: string | null): string {
