@@ -147,7 +147,7 @@ async function openResources(
     ...(options.natsServer?.warnings() ?? []),
     ...(credentials?.warnings ?? []),
   ];
-  const mail = getMailSettings(values);
+  const mail = getMailSettings(values, (warning) => log.warn(warning));
   const { guard, rules } = createCallbackGuard({
     allowLoopback: isLoopbackHost(values.httpHost),
     allow: values.callbackAllow,

@@ -6,6 +6,7 @@ import type { SchedulerNode } from '../node/api.ts';
 import type { CallbackOutcome } from '../node/delivery/http/callback.ts';
 import { createFailedAddresses } from '../node/delivery/http/connections/failed-addresses.ts';
 import { createCredentialSender } from '../node/delivery/http/credentials/credential-sender.ts';
+import type { PendingRecipients } from '../node/delivery/http/mail/mail-connections.ts';
 import { createProbeRequest } from '../node/delivery/http/probe-request.ts';
 import type { Sender, SenderOptions } from '../node/delivery/http/sender.ts';
 import { isMailUrl } from '../tasks/callbacks/mail-url.ts';
@@ -59,24 +60,28 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
       changes,
       { url, format },
       current.node?.status().clusterId ?? '',
-      0,
+      change === 'started' ? sinceMs : clock.nowMs(),
       { details: change === 'started' ? `${location}\n${REMEDY}` : location },
     );
     const probe = createProbeRequest(url, randomUUID(), clock.nowMs(), REQUEST_TIMEOUT_MS);
     const request = { ...probe, ...callback, taskId: '0', executionId: probe.key, ...(signature && { signature }) };
+    const pendingRecipients: PendingRecipients = new Map();
     for (let attempt = 1; !closing.signal.aborted && current.outbound !== undefined; attempt += 1) {
       const { promise, resolve } = Promise.withResolvers<CallbackOutcome>();
-      sender = createCredentialSender({ ...current.outbound, failedAddresses, clock: systemClock });
+      sender = createCredentialSender({ ...current.outbound, failedAddresses, pendingRecipients, clock: systemClock });
       sender.send({ ...request, ...(successIf && { successIf }), attempt }, () => true, resolve);
       const outcome = await promise.finally(() => sender?.close(0));
       if (closing.signal.aborted || (outcome.kind === 'response' && isSuccessResponse(outcome))) return;
       // An arbitrary response can contain secrets (I11), so only the reply of a relay or a chat service is logged.
       const cause = 'status' in outcome ? outcome.status : 'error' in outcome ? outcome.error : outcome.kind;
       const reply = successIf !== undefined || isMailUrl(url) ? describeReply(outcome, url) : undefined;
-      // If the relay rejects one recipient, each retry would send the others another copy.
       if (cause === 'mail_rejected') return log.error({ reply }, 'the relay rejected the mail about the full disk');
       log.warn({ cause, reply, attempt }, 'the notification about the full disk was not delivered, and is retried');
       await sleep(clock, Math.min(attempt * POLL_INTERVAL_MS, QUIET_MS), closing.signal);
+      // One full mailbox must not keep the next notification from the other recipients.
+      const isOutdated = change === 'started' ? current.node?.health().ready : isRaised;
+      if (isOutdated && pendingRecipients.size > 0)
+        return log.error({ reply }, 'some recipients did not get the mail about the full disk, which is now outdated');
     }
   }
 

@@ -150,7 +150,8 @@ describe('mail from the installed package', { concurrency: true }, () => {
       return node.output().includes('the disk is full');
     }, node.output);
     assert.match(
-      (await relay.read(OPERATOR, /is full.*starts no runs\s+Host: \S+\s+Data directory: \//)).headers.Subject,
+      (await relay.read(OPERATOR, /is full.*starts no runs\s+Time: 2.+ UTC\s+Host: \S+\s+Data directory: \//)).headers
+        .Subject,
       /disk/,
     );
   });

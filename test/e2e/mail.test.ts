@@ -52,7 +52,7 @@ test('a mail links to the advertised URL by default', async (t) => {
   const { relay, node, failTask } = await setUp(t, {}, { http_url: 'http://n1.example' });
   await failTask('mailto:ops@example.com');
   await until(() => relay.messages.length === 1, node.output);
-  assert.match(String(relay.messages[0]), /http:\/\/n1\.example\/#\/tasks\//);
+  assert.match(String(relay.messages[0]?.replaceAll('=\r\n', '')), /http:\/\/n1\.example\/#\/tasks\//);
 });
 
 test('dashboard_url changes the link, but neither the advertised URL nor the allowed targets', async (t) => {
@@ -63,7 +63,7 @@ test('dashboard_url changes the link, but neither the advertised URL nor the all
   await failTask('mailto:ops@example.com');
   await createTask(node.url, { schedule: 'now', callback: { url: proxy.url } });
   await until(() => relay.messages.length === 1 && proxy.received.length === 1, node.output);
-  assert.ok(relay.messages[0]?.includes(`${dashboardUrl}/#/tasks/`), relay.messages[0]);
+  assert.ok(relay.messages[0]?.replaceAll('=\r\n', '').includes(`${dashboardUrl}/#/tasks/`), relay.messages[0]);
   const { members } = await sendJson<{ members: { http_url: string }[] }>('GET', `${node.url}/v1/cluster`);
   assert.equal(members[0]?.http_url, node.url);
 });

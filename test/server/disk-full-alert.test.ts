@@ -29,7 +29,7 @@ function setUp(t: TestContext, flags: NodeFlags, { allowLoopback = true } = {}) 
   const secrets = createSecretStore({ clock: systemClock, directory: null, environment, onWarning() {} });
   const { guard } = createCallbackGuard({ allowLoopback, allow: [], deny: [], ownAddresses: () => [], secrets });
   const node = { isReady: false };
-  alert.current.outbound = { guard, secrets, mail: getMailSettings(loaded.values), userAgent: 'xcron' };
+  alert.current.outbound = { guard, secrets, mail: getMailSettings(loaded.values, assert.fail), userAgent: 'xcron' };
   alert.current.node = {
     health: () => ({ state: node.isReady ? 'serving' : 'storageFailed', ready: node.isReady, reason: null }),
     status: () => ({ clusterId: 'c1' }) as ClusterStatus,
@@ -68,13 +68,21 @@ test('a disk that fills repeatedly is notified once, and is resolved after a min
   const problem = { kind: 'disk_nearly_full', subject: 'n1', text, since: '2027-01-01T00:00:00.000Z' };
   const common = { type: 'problems.changed', cluster_id: 'c1', started: [], resolved: [] };
   const [started, resolved, again] = requests.map(({ body }) => JSON.parse(body));
-  assert.deepEqual(started, { ...common, text: `xcron problem: ${text}`, started: [problem], writes_stopped: true });
+  assert.deepEqual(started, {
+    ...common,
+    text: `xcron problem: ${text}`,
+    started: [problem],
+    writes_stopped: true,
+    occurred_at: problem.since,
+  });
   assert.deepEqual(resolved, {
     ...common,
     text: `xcron problem resolved: ${text}`,
     resolved: [problem],
     writes_stopped: false,
+    occurred_at: resolved.occurred_at,
   });
+  assert.ok(resolved.occurred_at > started.occurred_at && again.occurred_at >= resolved.occurred_at);
   assert.equal(again.writes_stopped, true);
   assert.deepEqual(
     requests.map((request) => `${request.method} ${request.url}`),
@@ -131,4 +139,19 @@ test('a mail that the relay rejects for one recipient is not sent to the others 
   await pass(30);
   assert.equal(relay.messages.length, 1);
   assert.match(logged.join(), /gone@example.com: 550 unknown/);
+});
+
+test('a full mailbox neither repeats nor blocks the mails to the other recipient', async (t) => {
+  const relay = await startMockRelay(t, { reply: (line) => (line.includes('<full@') ? '452 full' : undefined) });
+  const { alert, node, pass } = setUp(t, {
+    onProblemUrl: 'mailto:ops@example.com,full@example.com',
+    smtpUrl: `smtp://127.0.0.1:${relay.port}?tls=off`,
+    mailFrom: 'xcron@example.com',
+  });
+  for (const [index, isReady] of [false, true, false].entries()) {
+    node.isReady = isReady;
+    if (!isReady) alert.raise();
+    await pass(120);
+    assert.equal(relay.messages.length, index + 1);
+  }
 });

@@ -7,6 +7,7 @@ import { SENDER_NODE } from '../../raft/types.ts';
 import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { checkMaxInFlight } from './open-files.ts';
 import { type SettingName, type SettingValues, toTomlKey } from './settings.ts';
+import { createLoginReader } from './smtp-login.ts';
 
 /** Returns the paths of the TLS certificate files, or null for plain HTTP. */
 export const getCertificateFiles = ({ tlsCert, tlsKey }: SettingValues): CertificateFiles | null =>
@@ -15,11 +16,12 @@ export const getCertificateFiles = ({ tlsCert, tlsKey }: SettingValues): Certifi
 const NOTIFICATION_URL_SETTINGS = ['onFailureUrl', 'onTargetUrl', 'onProblemUrl'] as const;
 
 /** Returns null if the node has no mail relay. */
-export function getMailSettings(values: SettingValues): MailSettings | null {
-  const { smtpUrl, smtpLogin: login, mailFrom: from, mailAllow: allow } = values;
+export function getMailSettings(values: SettingValues, warn: (message: string) => void): MailSettings | null {
+  const { smtpUrl, mailFrom: from, mailAllow: allow } = values;
   const relay = parseSmtpUrl(smtpUrl ?? '');
   if (relay === null || from === null) return null;
-  return { relay, login, from, allow, ownUrls: NOTIFICATION_URL_SETTINGS.map((name) => values[name]) };
+  const readLogin = createLoginReader(values, warn);
+  return { relay, readLogin, from, allow, ownUrls: NOTIFICATION_URL_SETTINGS.map((name) => values[name]) };
 }
 
 function validateMailSettings(values: SettingValues): string[] {

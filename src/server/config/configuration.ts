@@ -113,6 +113,11 @@ export function loadConfiguration(input: ConfigurationInput): LoadConfigurationR
     values.peers = [];
     from.peers = 'overridden by join';
   }
+  // An overridden file must not be reloaded.
+  if (typeof values.smtpLoginFile === 'string' && from.smtpLogin !== escapeControlCharacters(values.smtpLoginFile)) {
+    values.smtpLoginFile = null;
+    from.smtpLoginFile = 'overridden by smtp_login';
+  }
   // The cast is safe, because each value was parsed by the setting of the same name.
   const complete = values as SettingValues;
   if (problems.length === 0) problems.push(...validateSettingCombinations(complete));

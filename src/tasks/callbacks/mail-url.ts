@@ -3,8 +3,6 @@ import { ok, type Result, refused } from '../../lib/base/result.ts';
 export const MAIL_SCHEME = 'mailto:';
 /** The target of all mail. A `mailto:` URL has no origin, and each node may have its own relay. */
 export const MAIL_TARGET = 'smtp://relay';
-/** The default concurrency of that target. Relays limit the connections of each client. */
-export const MAIL_CONCURRENCY = 2;
 
 const RECIPIENTS_MAX = 10;
 /** RFC 5321 §4.5.3.1.3, without the angle brackets. */

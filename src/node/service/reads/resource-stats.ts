@@ -1,9 +1,9 @@
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
-import { MAIL_CONCURRENCY, MAIL_TARGET } from '../../../tasks/callbacks/mail-url.ts';
 import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin, getWorkerNamespace, targetMatchesUrl } from '../../../tasks/callbacks/target-filter.ts';
 import type { NamedLimit } from '../../../tasks/cluster/operation.ts';
 import type { StateMeta } from '../../../tasks/entities.ts';
+import { getFixedConcurrency } from '../../delivery/http/fixed-concurrency.ts';
 import type { PathLatencyReport, PathSeries } from '../../observability/path-latency.ts';
 import { RequestHistogram, type RequestSummary } from '../../observability/request-histogram.ts';
 import { SLOW_RESPONSE_THRESHOLD_MS } from '../../observability/slow-responses.ts';
@@ -205,10 +205,7 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
       tasks: tasks?.tasks ?? 0,
       backlog: usage === undefined ? null : toBacklog(queuesByTarget.get(target)),
       inFlight: usage === undefined ? null : Math.max(0, claims.length - (usage.queuedAtSenders[target] ?? 0)),
-      concurrency: isWorker
-        ? workerSlots
-        : (meta.targets?.[target]?.concurrency ??
-          (target === MAIL_TARGET ? MAIL_CONCURRENCY : DEFAULT_TARGET_CONCURRENCY)),
+      concurrency: isWorker ? workerSlots : (getFixedConcurrency(meta.targets, target) ?? DEFAULT_TARGET_CONCURRENCY),
       loweredConcurrency: status?.loweredConcurrency,
       connectedSinceMs: status?.connected?.sinceMs ?? null,
       total: summarize(series),

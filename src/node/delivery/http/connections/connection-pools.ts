@@ -31,7 +31,7 @@ export interface Connection {
   /** Set if a worker opened this connection (`receivers.ts`). */
   readonly isReceiver?: true;
   /** Set once TCP has connected to the mail relay, which may delay its greeting beyond the connect timeout. */
-  hasReachedRelay?: true;
+  relayStage?: 'connected' | 'greeted' | 'message_sent';
   readonly proxied?: ProxyRouting | null;
   /** Called when the worker signals that it is still running the job. */
   onHeartbeat?: (() => void) | null;

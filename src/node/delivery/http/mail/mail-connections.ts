@@ -2,15 +2,15 @@ import { isIPv6, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import type { Dispatcher } from 'undici';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { setNewest } from '../../../../lib/collections/recent-map.ts';
 import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
 import { MAIL_TARGET, parseMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../../../tasks/limits.ts';
 import type { CallbackRequest } from '../../../rpc/callback-request.ts';
 import { ConnectFailure, MailFailure } from '../callback-error.ts';
 import type { HttpUrl } from '../callback-url.ts';
 import { createTrustedTlsContext } from '../connections/ca-certificates.ts';
-import type { ConnectLimits } from '../connections/connect-deadline.ts';
 import type { Connection } from '../connections/connection-pools.ts';
-import { createConnectionProbes } from '../connections/connection-probes.ts';
 import type { FailedAddresses } from '../connections/failed-addresses.ts';
 import {
   ANY_ADDRESS,
@@ -29,15 +29,20 @@ interface MailConnections {
   acquire(request: CallbackRequest): Connection;
   release(connection: Connection): void;
   drop(connection: Connection): void;
-  /** Tests whether the relay accepts a TCP connection. */
+  /** Tests whether the relay accepts a session. A busy relay or a proxy would accept a mere TCP connection. */
   probe(done: (isReachable: boolean) => void): void;
   abortProbes(): void;
 }
 
+/** The recipients that still lack a partly delivered mail, by its execution ID. Only the sending node knows them. */
+export type PendingRecipients = Map<string, readonly string[]>;
+/** Beyond this, the oldest mail is forgotten, and its retry goes to all recipients. */
+const PARTLY_DELIVERED_MAX = 10_000;
+
 interface MailConnectionOptions extends Omit<ConnectorOptions, 'guard'> {
   readonly settings: MailSettings | null;
-  readonly limits: ConnectLimits;
   readonly failedAddresses: FailedAddresses;
+  readonly pendingRecipients?: PendingRecipients;
 }
 
 /** The only SMTP reply that is stored as a status. The classes 4xx and 5xx mean the reverse in HTTP. */
@@ -48,16 +53,21 @@ const attributeToRelay = (error: Error): Error =>
   error instanceof ConnectFailure ? new ConnectFailure(error.code, `the relay of --smtp-url: ${error.message}`) : error;
 
 export function createMailConnections(options: MailConnectionOptions): MailConnections {
-  const { settings, clock, limits, failedAddresses, environment = process.env } = options;
+  const { settings, clock, failedAddresses, environment = process.env } = options;
   // The operator has configured the relay, so its address is trusted.
   const guard = { rules: () => ANY_ADDRESS };
   const connector = createGuardedConnector({ ...options, guard, proxy: null, lookupsMax: 1 });
-  const probes = createConnectionProbes(connector, clock, limits, failedAddresses);
+  const probes = new Set<AbortController>();
   const closers = new WeakMap<Connection, AbortController>();
   const close = (connection: Connection): void => closers.get(connection)?.abort();
+  const pendingRecipients: PendingRecipients = options.pendingRecipients ?? new Map();
   let trusted: Promise<SecureContext> | undefined;
 
-  function connect(connection: Connection, relay: SmtpRelay, signal: AbortSignal): Promise<Result<Socket, Error>> {
+  function connect(
+    connection: Pick<Connection, 'lastConnect'>,
+    relay: SmtpRelay,
+    signal: AbortSignal,
+  ): Promise<Result<Socket, Error>> {
     return new Promise((resolve) => {
       const pending = connector(toConnectorTarget(toTcpUrl(relay)), (error, socket) =>
         resolve(error === null ? ok(socket) : refused(error)),
@@ -86,8 +96,36 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
     const [secureContext, message] = await Promise.all([trusted, composeMessage(mail.value, settings.from)]);
     const socket = signal.aborted ? refused(ABORTED) : await connect(connection, settings.relay, signal);
     if (!socket.ok) return refused(attributeToRelay(socket.error));
-    connection.hasReachedRelay = true;
-    return sendMessage({ socket: socket.value, settings, secureContext, to: mail.value.to, message, maySend });
+    connection.relayStage = 'connected';
+    const { id, to } = mail.value;
+    return sendMessage({
+      socket: socket.value,
+      settings,
+      secureContext,
+      to: pendingRecipients.get(id) ?? to,
+      message,
+      maySend,
+      onStage(stage) {
+        connection.relayStage = stage;
+      },
+      onAccepted(pending) {
+        if (pending.length === 0) pendingRecipients.delete(id);
+        else setNewest(pendingRecipients, id, pending, PARTLY_DELIVERED_MAX);
+      },
+    });
+  }
+
+  async function isReachable(signal: AbortSignal): Promise<boolean> {
+    if (settings === null) return false;
+    trusted ??= createTrustedTlsContext(environment);
+    const [secureContext, { probeRelay }] = await Promise.all([trusted, import('./smtp-client.ts')]);
+    const connection: Pick<Connection, 'lastConnect'> = {};
+    const socket = signal.aborted ? refused(ABORTED) : await connect(connection, settings.relay, signal);
+    if (socket.ok && (await probeRelay({ socket: socket.value, settings, secureContext })) && !signal.aborted)
+      return true;
+    const peer = connection.lastConnect?.progress.peer;
+    if (peer) failedAddresses.record(peer);
+    return false;
   }
 
   function acquire(request: CallbackRequest): Connection {
@@ -125,10 +163,21 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
     release: close,
     drop: close,
     probe(done) {
-      if (settings === null) queueMicrotask(() => done(false));
-      else probes.start(toTcpUrl(settings.relay), done);
+      const closer = new AbortController();
+      const timer = clock.setTimer(DEFAULT_ATTEMPT_TIMEOUT_MS, () => closer.abort());
+      probes.add(closer);
+      void isReachable(closer.signal)
+        .catch(() => false)
+        .then((result) => {
+          timer.cancel();
+          probes.delete(closer);
+          closer.abort();
+          done(result);
+        });
     },
-    abortProbes: probes.abortAll,
+    abortProbes() {
+      for (const closer of probes) closer.abort();
+    },
   };
 }
 

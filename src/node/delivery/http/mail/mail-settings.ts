@@ -1,16 +1,18 @@
-import { parseMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
+import { isMailDomain, parseMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
 
 export interface SmtpRelay {
   /** Without the brackets of an IPv6 address. */
   readonly hostname: string;
   readonly port: number;
   readonly tls: 'implicit' | 'starttls' | 'off';
+  /** Overrides the name with which the node greets the relay. */
+  readonly ehlo?: string;
 }
 
 export interface MailSettings {
   readonly relay: SmtpRelay;
-  /** `USER:PASSWORD`. */
-  readonly login: string | null;
+  /** Returns the current `USER:PASSWORD`. */
+  readonly readLogin: () => string | null;
   readonly from: string;
   /** The domains and addresses that tasks may name. */
   readonly allow: readonly string[];
@@ -18,15 +20,22 @@ export interface MailSettings {
   readonly ownUrls: readonly (string | null)[];
 }
 
+/** The extra time for the reply to a complete message, whose retry could be a duplicate (RFC 5321 §4.5.3.2.6). */
+export const CONFIRMATION_TIMEOUT_MS = 600_000;
+
 /** RFC 8314 §3.3, RFC 6409 §3.1 and RFC 5321 §4.5.4.2. */
 const DEFAULT_PORTS = { implicit: 465, starttls: 587, off: 25 };
-const SMTP_URL = /^smtps?:\/\/[\w.:[\]-]+\/?(?:\?tls=off)?$/;
+const SMTP_URL = /^smtps?:\/\/[\w.:[\]-]+\/?(?:\?(?:tls=off(?:&ehlo=[\w.-]+)?|ehlo=[\w.-]+(?:&tls=off)?))?$/;
 
 export function parseSmtpUrl(text: string): SmtpRelay | null {
   const url = SMTP_URL.test(text) ? URL.parse(text) : null;
-  if (url === null || url.port === '0' || (url.protocol === 'smtps:' && url.search !== '')) return null;
-  const tls = url.protocol === 'smtps:' ? 'implicit' : url.search === '' ? 'starttls' : 'off';
-  return { hostname: url.hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(url.port) || DEFAULT_PORTS[tls], tls };
+  if (url === null || url.port === '0') return null;
+  const isTlsOff = url.searchParams.has('tls');
+  const ehlo = url.searchParams.get('ehlo');
+  if ((url.protocol === 'smtps:' && isTlsOff) || (ehlo !== null && !isMailDomain(ehlo))) return null;
+  const tls = url.protocol === 'smtps:' ? 'implicit' : isTlsOff ? 'off' : 'starttls';
+  const hostname = url.hostname.replace(/^\[(.*)\]$/, '$1');
+  return { hostname, port: Number(url.port) || DEFAULT_PORTS[tls], tls, ...(ehlo !== null && { ehlo }) };
 }
 
 export const NO_RELAY_MESSAGE = 'this node has no mail relay: start every node with --smtp-url and --mail-from';

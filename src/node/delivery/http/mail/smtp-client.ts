@@ -1,12 +1,14 @@
 import type { Socket } from 'node:net';
+import os from 'node:os';
+import { Readable } from 'node:stream';
 import type { SecureContext } from 'node:tls';
 import MailComposer from 'nodemailer/lib/mail-composer';
 import SMTPConnection from 'nodemailer/lib/smtp-connection';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { toSingleLine } from '../../../../lib/text/untrusted-text.ts';
-import { MailFailure } from '../callback-error.ts';
+import { ConnectFailure, MailFailure } from '../callback-error.ts';
 import { describeUntrustedCertificate, NO_TLS, NOT_TRUSTED } from '../connections/guarded-connector.ts';
-import { getMailDomain, type MailSettings } from './mail-settings.ts';
+import { CONFIRMATION_TIMEOUT_MS, getMailDomain, type MailSettings } from './mail-settings.ts';
 
 /** The only file that imports nodemailer. It is loaded with the first mail. */
 
@@ -33,15 +35,21 @@ export function composeMessage({ id, dateMs, to, subject, text }: Mail, from: st
   return composer.compile().build();
 }
 
-interface SmtpTransaction {
+interface RelayConnection {
   /** Connected to the relay. Destroying it ends the transaction. */
   readonly socket: Socket;
   readonly settings: MailSettings;
   readonly secureContext: SecureContext;
+}
+
+interface SmtpTransaction extends RelayConnection {
   readonly to: readonly string[];
   readonly message: Buffer;
   /** Called after the login. If it returns false, nothing is sent. */
   readonly maySend: () => boolean;
+  readonly onStage: (stage: 'greeted' | 'message_sent') => void;
+  /** Called if the relay has accepted the message, with the recipients that it has refused. */
+  readonly onAccepted: (pending: readonly string[]) => void;
 }
 
 /** The fields that nodemailer's `_formatError` and `_actionRCPT` add to an error. */
@@ -58,13 +66,11 @@ interface SmtpError extends Error {
 /** A line of a reply has at most 512 bytes (RFC 5321 §4.5.3.1.5). */
 const REPLY_BYTES_MAX = 32 * 512;
 
-/** Sends one message. Resolves to the relay's reply if it has accepted the message for every recipient. */
-export function sendMessage(transaction: SmtpTransaction): Promise<Result<string, MailFailure>> {
-  const { socket, settings, secureContext, to, message, maySend } = transaction;
-  const { relay, login, from } = settings;
-  const { promise, resolve } = Promise.withResolvers<Result<string, MailFailure>>();
+function createSession({ socket, settings: { relay, from }, secureContext }: RelayConnection): SMTPConnection {
   const smtp = new SMTPConnection({
     connection: socket,
+    // nodemailer's `_getHostname` replaces a name without a dot by [127.0.0.1], which some relays refuse.
+    name: relay.ehlo ?? (os.hostname().includes('.') ? undefined : getMailDomain(from)),
     host: relay.hostname,
     port: relay.port,
     secure: relay.tls === 'implicit',
@@ -73,15 +79,51 @@ export function sendMessage(transaction: SmtpTransaction): Promise<Result<string
     ignoreTLS: relay.tls === 'off',
     // The explicit value overrides NODE_TLS_REJECT_UNAUTHORIZED.
     tls: { secureContext, rejectUnauthorized: true },
+    // The attempt's own deadline comes first.
+    socketTimeout: 2 * CONFIRMATION_TIMEOUT_MS,
     maxResponseSize: REPLY_BYTES_MAX,
   });
+  // Stops nodemailer's timers, after its own listeners have reported the cause.
+  socket.once('close', () => setImmediate(() => smtp.close()));
+  return smtp;
+}
+
+/** Resolves to false if a mail would end with a connect error. It does not log in. */
+export function probeRelay(connection: RelayConnection): Promise<boolean> {
+  return new Promise((resolve) => {
+    const smtp = createSession(connection);
+    smtp.on('error', (error) => resolve(!isUnavailable(error)));
+    smtp.once('end', () => resolve(false));
+    smtp.connect((error) => {
+      resolve(!error);
+      smtp.quit();
+    });
+  });
+}
+
+/** Sends one message. Resolves to the relay's reply if it has accepted the message for every recipient. */
+export function sendMessage(transaction: SmtpTransaction): Promise<Result<string, Error>> {
+  const { settings, to, message, maySend, onStage, onAccepted } = transaction;
+  const { from } = settings;
+  const login = settings.readLogin();
+  let isGreeted = false;
+  const { promise, resolve } = Promise.withResolvers<Result<string, Error>>();
+  const smtp = createSession(transaction);
   const fail = (errors: readonly SmtpError[], prefix = ''): void => {
-    const detail = sanitizeReply(prefix + errors.map(describeError).join('; '), login);
-    resolve(refused(new MailFailure(errors.every(isPermanent) ? 'mail_rejected' : 'mail_deferred', detail)));
+    const detail = sanitizeReply(
+      prefix + errors.map((error) => describeError(error, login !== null)).join('; '),
+      login,
+    );
+    if (!isGreeted && errors.some(isUnavailable))
+      resolve(refused(new ConnectFailure('connect_failed', `the relay of --smtp-url: ${detail}`)));
+    else resolve(refused(new MailFailure(errors.every(isPermanent) ? 'mail_rejected' : 'mail_deferred', detail)));
   };
   const send = (): void => {
     if (!maySend()) return;
-    smtp.send({ from, to: [...to] }, message, (error: SmtpError | null, info) => {
+    // nodemailer's `send` reads the stream only once the relay has accepted DATA.
+    const stream = Readable.from(message).once('end', () => onStage('message_sent'));
+    smtp.send({ from, to: [...to] }, stream, (error: SmtpError | null, info) => {
+      if (!error) onAccepted(info?.rejected ?? []);
       if (error) fail(error.rejectedErrors?.length ? error.rejectedErrors : [error]);
       // nodemailer reports success if any recipient was accepted.
       else if (info?.rejectedErrors?.length) fail(info.rejectedErrors, 'the other recipients got the mail, but not ');
@@ -92,11 +134,11 @@ export function sendMessage(transaction: SmtpTransaction): Promise<Result<string
   smtp.on('error', (error) => fail([error]));
   // After a 421, nodemailer emits `end` just before it reports the reply.
   smtp.once('end', () => queueMicrotask(() => fail([new Error('the relay closed the connection')])));
-  // Stops nodemailer's timers, after its own listeners have reported the cause.
-  socket.once('close', () => setImmediate(() => smtp.close()));
   smtp.connect((error) => {
-    if (error) fail([error]);
-    else if (login === null) send();
+    if (error) return fail([error]);
+    isGreeted = true;
+    onStage('greeted');
+    if (login === null) send();
     else smtp.login(splitLogin(login), (loginError) => (loginError ? fail([loginError]) : send()));
   });
   return promise;
@@ -107,6 +149,15 @@ function splitLogin(login: string): { readonly user: string; readonly pass: stri
   return { user: login.slice(0, colon), pass: login.slice(colon + 1) };
 }
 
+/** RFC 5321 §3.8. */
+const SERVICE_UNAVAILABLE = 421;
+
+/** Whether the relay has refused the session, or closed the connection, as a TCP proxy does whose relay is down. */
+function isUnavailable({ command, originalCode, responseCode }: SmtpError): boolean {
+  if (responseCode !== undefined) return responseCode === SERVICE_UNAVAILABLE || command === 'CONN';
+  return originalCode === undefined || originalCode === 'ECONNRESET' || originalCode === 'EPIPE';
+}
+
 /** RFC 4954 §6. RFC 3207 §4 uses the same reply to demand STARTTLS. */
 const LOGIN_REQUIRED = 530;
 
@@ -115,14 +166,19 @@ const isPermanent = ({ code, command, responseCode = 0 }: SmtpError): boolean =>
   responseCode >= 500 && responseCode !== LOGIN_REQUIRED && code !== 'EAUTH' && code !== 'ETLS' && command !== 'EHLO';
 
 /** The remedy comes before the reply, which may be truncated. */
-function describeError({ code, originalCode = '', command, message, recipient, response }: SmtpError): string {
+function describeError(error: SmtpError, hasLogin: boolean): string {
+  const { code, originalCode = '', command, message, recipient, response } = error;
   if (code === 'EAUTH') return `the login failed (see --smtp-login-file): ${response ?? message}`;
   if (response?.startsWith(`${LOGIN_REQUIRED}`))
     return `the relay requires TLS or a login (see --smtp-url and --smtp-login-file): ${response}`;
   if (command === 'STARTTLS' && response !== undefined)
     return `the relay refused STARTTLS (for a local relay without a login, add ?tls=off to --smtp-url): ${response}`;
   if (NO_TLS.test(originalCode)) return 'the relay does not start with TLS on this port: use smtp:// in --smtp-url';
-  if (NOT_TRUSTED.test(originalCode)) return describeUntrustedCertificate(message);
+  const refusal = `the certificate was refused${hasLogin ? '' : ' (for a local relay, use smtp://HOST:25?tls=off)'}`;
+  if (NOT_TRUSTED.test(originalCode)) return `${refusal}: ${describeUntrustedCertificate(message)}`;
+  if (originalCode === 'ERR_TLS_CERT_ALTNAME_INVALID')
+    return `${refusal}: it does not match the host, so use one of its names in --smtp-url: ${message.replace(/^.*?: /, '')}`;
+  if (originalCode.includes('CERT')) return `${refusal}: ${message}`;
   return recipient === undefined ? (response ?? message) : `${recipient}: ${response}`;
 }
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import os from 'node:os';
 import { type TestContext, test } from 'node:test';
 import { type Clock, systemClock } from '../../../../../src/lib/base/clock.ts';
 import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
@@ -13,11 +14,12 @@ import { writeCertificateFile } from '../test-servers.ts';
 
 const certificate = createSelfSigned('localhost');
 const otherCertificate = createSelfSigned('other.example');
-const LOGIN = { login: 'user:pass:word' };
+const LOGIN = { readLogin: () => 'user:pass:word' };
 
 interface Setup extends MockRelayOptions {
   readonly tls?: SmtpRelay['tls'];
   readonly settings?: Partial<MailSettings> | null;
+  readonly name?: Pick<SmtpRelay, 'ehlo'>;
   readonly isTrusted?: boolean;
 }
 
@@ -39,13 +41,17 @@ async function setUp(t: TestContext, { tls = 'off', settings = {}, isTrusted = t
     for (const [run, atMs] of [...timers]) if (atMs <= nowMs && timers.delete(run)) run();
     await new Promise<void>((resolve) => clock.nextTurn(resolve));
   };
-  const defaults = { login: null, from: 'xcron@example.com', allow: ['example.com'], ownUrls: [] };
+  const defaults = { readLogin: () => null, from: 'xcron@example.com', allow: ['example.com'], ownUrls: [] };
   const sender = createSender({
     clock,
     guard: createCallbackGuard({ allowLoopback: false, allow: [], deny: [], ownAddresses: () => [] }).guard,
     userAgent: 'test',
     environment: isTrusted ? { SSL_CERT_FILE: writeCertificateFile(t, certificate.cert, otherCertificate.cert) } : {},
-    mail: settings && { ...defaults, relay: { hostname: 'localhost', port: relay.port, tls }, ...settings },
+    mail: settings && {
+      ...defaults,
+      relay: { hostname: 'localhost', port: relay.port, tls, ...options.name },
+      ...settings,
+    },
   });
   const request = {
     ...createProbeRequest('mailto:a@example.com,b@example.com', 'key', 0, 30_000),
@@ -98,7 +104,11 @@ for (const [name, [setup, expected]] of Object.entries(UNSAFE))
   });
 
 const OUTCOMES: Readonly<Record<string, readonly [Setup, RegExp]>> = {
-  'a busy relay': [replying({ CONNECT: '421 busy' }), /^mail_deferred: 421 busy$/],
+  'a busy relay': [replying({ CONNECT: '421 busy' }), /^connect_failed: .*421 busy$/],
+  'a refused session': [replying({ CONNECT: '554 no service' }), /^connect_failed: .*554/],
+  'a refused greeting': [replying({ EHLO: '421 later' }), /^connect_failed: .*421/],
+  'an unknown CA without a login': [{ tls: 'starttls', certificate, isTrusted: false }, /tls=off.*restart them$/],
+  'another name without a login': [{ tls: 'starttls', certificate: otherCertificate }, /tls=off.*other\.example$/],
   'a relay that shuts down': [replying({ RCPT: '421 closing' }), /^mail_deferred: .*421 closing$/],
   'a deferred message': [replying({ '.': '451 later' }), /^mail_deferred: 451 later$/],
   'a rejected message': [replying({ '.': '554 spam' }), /^mail_rejected: 554 spam$/],
@@ -169,4 +179,82 @@ test('a hanging relay takes only two slots', async (t) => {
   assert.partialDeepStrictEqual(sender.counts, { sending: 2, waiting: 2 });
   for (const key of keys) sender.cancel(key);
   assert.deepEqual(new Set(await Promise.all(outcomes)), new Set(['withheld']));
+});
+
+test('greets with the configured name, a qualified host name, or the domain of the sender', async (t) => {
+  const hostname = t.mock.method(os, 'hostname');
+  for (const [host, name, expected] of [
+    ['xcron-0', {}, 'example.com'],
+    ['n1.example.org', {}, 'n1.example.org'],
+    ['n1.example.org', { ehlo: 'out.example.net' }, 'out.example.net'],
+  ] as const) {
+    hostname.mock.mockImplementation(() => host);
+    const { relay, send } = await setUp(t, { name });
+    await send();
+    assert.equal(relay.commands[1], `EHLO ${expected}`);
+  }
+});
+
+test('retries only the recipients that lack the mail', async (t) => {
+  let refused = /<b|^\.$/;
+  const { relay, send } = await setUp(t, { reply: (line) => (refused.test(line) ? '452 full' : undefined) });
+  const listTried = async (executionId = '7-1'): Promise<string | undefined> => {
+    await send({ executionId, url: 'mailto:A@Example.com,b@example.com,c@example.com' });
+    return relay.commands
+      .splice(0)
+      .join()
+      .match(/(?<=TO:<)./g)
+      ?.join('');
+  };
+  assert.equal(await listTried(), 'Abc');
+  refused = /<[bc]/;
+  assert.equal(await listTried(), 'Abc', 'the message itself was deferred');
+  assert.equal(await listTried(), 'bc');
+  assert.equal(await listTried('8-1'), 'Abc');
+  refused = /<c/;
+  assert.equal(await listTried(), 'bc');
+  refused = /^$/;
+  assert.equal(await listTried(), 'c');
+  assert.equal(relay.messages.at(-1), relay.messages[0]);
+});
+
+for (const [command, timeoutMs, code] of [
+  ['CONNECT', 30_000, 'connect_timeout'],
+  ['DATA', 30_000, 'mail_deferred'],
+  ['.', 630_000, 'mail_deferred'],
+] as const)
+  test(`waits ${timeoutMs} ms for the reply to "${command}"`, async (t) => {
+    const hanging = Promise.withResolvers<void>();
+    const { send, advance } = await setUp(t, {
+      reply: (line) => (line === command ? (hanging.resolve() ?? null) : undefined),
+    });
+    const outcome = send();
+    await hanging.promise;
+    await advance(0);
+    await advance(timeoutMs - 1);
+    assert.equal(await Promise.race([outcome, 'open']), 'open');
+    await advance(1);
+    assert.match(await outcome, new RegExp(`^${code}: .*within ${timeoutMs} ms`));
+  });
+
+for (const tls of ['off', 'implicit'] as const)
+  test(`a connection that closes before the greeting is a connect error: ${tls}`, async (t) => {
+    const { relay, send } = await setUp(t, { tls, reply: () => null });
+    for (const close of ['end', 'resetAndDestroy'] as const) {
+      relay.server.once('connection', (socket) => socket[close]());
+      assert.match(await send(), /^connect_(failed|refused)/);
+    }
+  });
+
+test('a busy or silent relay fails the probe, and a wrong certificate is left to the mail', async (t) => {
+  assert.equal(await (await setUp(t, replying({ CONNECT: '421 busy' }))).probe(), false);
+  assert.equal(await (await setUp(t, { tls: 'starttls', certificate: otherCertificate })).probe(), true);
+  const hanging = Promise.withResolvers<void>();
+  const { probe, advance } = await setUp(t, {
+    reply: (line) => (line === 'CONNECT' ? undefined : (hanging.resolve() ?? null)),
+  });
+  const outcome = probe();
+  await hanging.promise;
+  await advance(30_000);
+  assert.equal(await outcome, false);
 });
