@@ -915,7 +915,7 @@ export interface Incident {
 export interface ClusterProblem {
   /** Such as `backup_failing`. Later versions can add kinds. */
   readonly kind: string;
-  /** The node or the calendar. Null if the problem names neither. */
+  /** The node, the calendar or the setting. Null if the problem names none. */
   readonly subject: string | null;
   /** A description for an operator. */
   readonly text: string;
