@@ -70,3 +70,13 @@ test('a JSON notification keeps its excerpt', () => {
   const { response } = alertOf({ url: `${ORIGIN}/?t=s3cret` }, { excerpt: 's3cret' }, { url: CHAT.url });
   assert.equal(response.excerpt, 's3cret');
 });
+
+test('an alert hides a binary value, another case, and the literal part beside a secret', () => {
+  const request = { url: `${ORIGIN}/?k=%E9%FA%C3%99&t=abcDEFghi`, headers: { 'x-a': `\${secret:a}tok12345` } };
+  assert.equal(quote(request, '%E9%FA%C3%99, abcdefghi, tok12345'), '*, *, *');
+});
+
+test('a masked word does not make an alert quote the URL of a redirect', () => {
+  const excerpt = 'Redirects to https://sso.example/login?ticket=ST99';
+  assert.match(alertOf({ url: `${ORIGIN}/?do=updateRedirects` }, { excerpt }).text, /with 400\n/);
+});

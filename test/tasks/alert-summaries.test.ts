@@ -60,6 +60,15 @@ test('a summary that cannot name every schedule names the failing ones first, an
   assert.match(given.texts[5], /Not every schedule.*\n- shop:sync:s29: failing.*#\/tasks\?state=failing/s);
 });
 
+test('a summary that a service cuts names the list', () => {
+  const given = new Schedules();
+  given.endAll(
+    Array.from({ length: 25 }, (_, at) => given.add(`${'x'.repeat(90)}${at}`, { ...CHAT, format: 'wecom' })),
+    400,
+  );
+  assert.match(given.bodies[5].text.content, /xcron task list.*…/s);
+});
+
 for (const recipient of [MAIL, { ...CHAT, recovered: true }])
   randomizedTest(
     `by their stated times, messages to ${recipient.url} never leave a failing schedule as recovered`,

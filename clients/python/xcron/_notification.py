@@ -36,9 +36,10 @@ class _Details(TypedDict, total=False):
     error: Optional[_Error]
     response: Optional[_Response]
     text: str
+    occurred_at: str
 
 
 class Notification(_Details):
-    """The notification of a run has every field except `text`. Others, such as a test, have no task or execution."""
+    """The notification of a run has every field. Others, such as a test, have no task or execution."""
 
     type: str

@@ -42,11 +42,13 @@ export function redactSecrets(text: string, exposed: ExposedSecrets): string {
 
 /** A part of this length identifies a value, wherever a target or xcron has cut it. */
 const FRAGMENT_CHARS = 8;
+/** Keeps all offsets: only this letter has a longer lower case. */
+const foldCase = (text: string): string => text.replaceAll('İ', 'i').toLowerCase();
 
-/** Replaces with `*` each value, each fragment of one, and a prefix at the end of the text, with or without escapes. */
+/** Replaces with `*` each value, each fragment of one, and a prefix at the end of the text, in any case and escaping. */
 export function maskValues(text: string, values: readonly string[]): string {
   const fragments = new Set<string>();
-  const forms = values.flatMap((value) => [value, ...unescapedFormsOf(value)]);
+  const forms = [...new Set(values.flatMap((value) => [value, ...unescapedFormsOf(value)]))].map(foldCase);
   for (const form of forms)
     for (let at = 0; at <= Math.max(0, form.length - FRAGMENT_CHARS); at += 1)
       fragments.add(form.slice(at, at + FRAGMENT_CHARS));
@@ -56,11 +58,12 @@ export function maskValues(text: string, values: readonly string[]): string {
     matches.names[from] = '*';
   };
   const unescaped = decodeEscapes(text);
+  const folded = { raw: foldCase(text), unescaped: foldCase(unescaped.text) };
   for (let chars = PARTIAL_SECRET_CHARS_MIN; chars <= FRAGMENT_CHARS; chars += 1)
     for (let at = 0, end = chars; end <= text.length; at += 1, end += 1) {
-      if (fragments.has(text.slice(at, end))) mark(at, end);
+      if (fragments.has(folded.raw.slice(at, end))) mark(at, end);
       if (end > unescaped.text.length) continue;
-      const part = unescaped.text.slice(at, end);
+      const part = folded.unescaped.slice(at, end);
       const mayBeCut = end === unescaped.unfinishedAt || end === unescaped.text.length;
       const isCut = mayBeCut && forms.some((form) => form.startsWith(part));
       if (isCut || fragments.has(part)) mark(unescaped.from[at], unescaped.to[end - 1]);

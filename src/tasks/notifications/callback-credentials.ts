@@ -1,5 +1,4 @@
 import { parseWorkerTarget } from '../callbacks/receiver.ts';
-import { SECRET_REFERENCE_PREFIX } from '../callbacks/redact-secrets.ts';
 import { normalizePathIds } from '../retries/outage.ts';
 import type { Callback } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
@@ -9,7 +8,9 @@ const VALUE_CHARS_MIN = 6;
 /** The same for a value that has a digit or a revealing name. */
 const LIKELY_VALUE_CHARS_MIN = 4;
 const CREDENTIAL_NAME = /auth|code|key|pass|pw|secret|sig|token/i;
-const PUBLIC_HEADER = /^(?:accept(?:-.+)?|cache-control|content-.+|host|user-agent)$/i;
+const PUBLIC_HEADER = /^(?:accept(?:-.+)?|cache-control|content-.+|host|origin|user-agent)$/i;
+/** In a path, the braces are percent-encoded. */
+const SECRET_REFERENCE = /\$(?:\{|%7B)secret:[\w.-]*(?:\}|%7D)/;
 const BASIC_LOGIN = /^basic +((?:[a-z\d+/]{4})*(?:[a-z\d+/]{2,3})?)=*$/i;
 
 type NamedValue = readonly [name: string, value: string];
@@ -21,21 +22,26 @@ type NamedValue = readonly [name: string, value: string];
 export function listPossibleCredentials({ definition, records }: TaskSummary): readonly string[] {
   const callbacks = [definition.callback, ...records.flatMap(({ sent }) => sent?.callback ?? [])];
   const values = callbacks.flatMap(({ url, headers }) => [...listUrlValues(url), ...listHeaderValues(headers)]);
-  return [...new Set(values.filter(mayBeCredential).map(([, value]) => value))];
+  const literals = values.flatMap(([name, value]) =>
+    value.split(SECRET_REFERENCE).map((part): NamedValue => [name, part]),
+  );
+  return [...new Set(literals.filter(mayBeCredential).map(([, value]) => value))];
 }
 
 function mayBeCredential([name, value]: NamedValue): boolean {
   const charsMin = /\d/.test(value) || CREDENTIAL_NAME.test(name) ? LIKELY_VALUE_CHARS_MIN : VALUE_CHARS_MIN;
-  return value.length >= charsMin && !value.includes(SECRET_REFERENCE_PREFIX);
+  return value.length >= charsMin;
 }
 
 function listUrlValues(url: string): readonly NamedValue[] {
   if (!URL.canParse(url) || parseWorkerTarget(url) !== null) return [];
-  const { pathname, searchParams, password } = new URL(url);
+  const { pathname, search, searchParams, password } = new URL(url);
+  // Decoding destroys a value that is not UTF-8.
+  const parameters = [...searchParams, ...new URLSearchParams(search.replaceAll('%', '%25'))];
   const masked = pathname.split('/').filter((segment) => normalizePathIds(segment) !== segment);
   // A parameter without a value can be a token itself, as in `?TOKEN`.
-  const bare = [...searchParams].filter(([, value]) => /^=*$/.test(value)).map(([name]) => name);
-  return [...searchParams, ...[...masked, ...bare, password].map((value): NamedValue => ['', value])];
+  const bare = parameters.filter(([, value]) => /^=*$/.test(value)).map(([name]) => name);
+  return [...parameters, ...[...masked, ...bare, password].map((value): NamedValue => ['', value])];
 }
 
 /** A server may repeat only the token of `Bearer TOKEN`, one cookie, or the password of a login. */

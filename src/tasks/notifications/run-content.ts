@@ -1,7 +1,6 @@
 import { toSingleLine } from '../../lib/text/untrusted-text.ts';
 import { destinationOf, originOf } from '../callbacks/destination.ts';
 import { maskValues } from '../callbacks/redact-secrets.ts';
-import type { ExecutionFailed, RunStalled } from '../evolve/event.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType } from '../jobs/job-type.ts';
 import { maskUrl } from '../retries/outage.ts';
@@ -59,24 +58,21 @@ const appendExcerpt = (cause: string | null, excerpt: string): string =>
 function describeFailure(task: TaskSummary, end: RunEndEvent): string | null {
   if (!hasFailure(end)) return reasonOf(end);
   const credentials = listPossibleCredentials(task);
+  const mask = (text: string): string => maskValues(text, credentials);
   const thrown = thrownErrorOf(end);
-  if (thrown !== null) return maskValues(formatErrorMessage(thrown.type, thrown.message), credentials);
-  return describeResponse({ ...end, excerpt: end.excerpt && maskValues(end.excerpt, credentials) });
-}
-
-function describeResponse(end: ExecutionFailed | RunStalled): string | null {
+  if (thrown !== null) return mask(formatErrorMessage(thrown.type, thrown.message));
   const { status, error } = end;
   const excerpt = end.excerpt ?? '';
   if (error === RESPONSE_REJECTED_ERROR) {
-    const [verdict, ...response] = excerpt.split('\n');
+    const [verdict, ...response] = mask(excerpt).split('\n');
     return appendExcerpt(`the response was rejected (${verdict})`, response.join(' '));
   }
+  if (status === null) return reasonOf({ ...end, excerpt: end.excerpt && mask(excerpt) });
   // The URL of a redirect can hold a token, and the body often repeats it. Any status can have a `Location`.
-  if (status !== null && status >= 400 && !excerpt.startsWith(formatRedirect('')))
-    return appendExcerpt(reasonOf(end), excerpt);
+  if (status >= 400 && !excerpt.startsWith(formatRedirect(''))) return appendExcerpt(reasonOf(end), mask(excerpt));
   const redirectUrl = findRedirectUrl(end);
   const destination = redirectUrl === null ? null : formatMaskedRoute(redirectUrl);
-  return destination === null ? reasonOf(end) : `${reasonOf(end)}, a redirect to ${destination}`;
+  return destination === null ? reasonOf(end) : `${reasonOf(end)}, a redirect to ${mask(destination)}`;
 }
 
 const formatNamespace = ({ namespace }: DefinitionSummary): string =>
@@ -194,6 +190,8 @@ export function buildSummaryMessage(
   return { body, atMs, text: `${jobs} ${failed} ${since}. The latest: ${describeFailure(subject, end)}` };
 }
 
+/** Every chat service shows this much, even if each character needs an escape. */
+const UNCUT_BYTES_MAX = 800;
 const KINDS = ['failure', 'recovery', 'success'] as const;
 const SCHEDULE_STATES = { failure: 'failing', recovery: 'recovered', success: 'succeeded' } as const;
 
@@ -204,11 +202,13 @@ function formatSummary({ counts, schedules, hasMoreSchedules, counted }: Summary
     (kind, at) => `${counts[kind]} ${at === 0 ? 'more task ' : ''}${nounOf(kind, counts[kind])}`,
   );
   const formatTime = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
+  const named = schedules.map(({ name, kind, atMs }) => `- ${name}: ${SCHEDULE_STATES[kind]} at ${formatTime(atMs)}`);
+  const mayBeIncomplete = hasMoreSchedules || new TextEncoder().encode(named.join()).length > UNCUT_BYTES_MAX;
   const list = counts.failure > 0 ? ' To see all that are failing: xcron task list --health failing' : '';
   return [
     `${totals.join(' and ')} ${since}`,
-    ...(hasMoreSchedules ? [`Not every schedule is named here.${list}`] : []),
-    ...schedules.map(({ name, kind, atMs }) => `- ${name}: ${SCHEDULE_STATES[kind]} at ${formatTime(atMs)}`),
+    ...(mayBeIncomplete ? [`Not every schedule may be named here.${list}`] : []),
+    ...named,
     ...counted.map(({ name, kind, count }) => `- ${name}: ${count} ${nounOf(kind, count)}`),
   ].join('\n');
 }
