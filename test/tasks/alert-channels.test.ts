@@ -97,7 +97,11 @@ test('a format is refused at every level whose release does not know it', () => 
     for (const field of ['onFailure', 'onSuccess'])
       for (let level = 9; level <= 16; level += 1) {
         const command = { type: 'UpdateTask', taskId: '1', version: null, changes: { [field]: { ...CHAT, format } } };
-        assert.equal(applyFeatureGates(level, command).ok, level >= (released[format] ?? 17), `${format} at ${level}`);
+        assert.equal(
+          applyFeatureGates(level, command).ok,
+          level >= (released[format] ?? 17),
+          `since of ${format}, level ${level}`,
+        );
       }
   assert.equal(getSendingLevel({ ...CHAT, format: 'discord' }), 0);
 });

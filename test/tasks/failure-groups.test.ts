@@ -54,7 +54,7 @@ test('100 schedules that throw one error create five messages and a summary, wit
   }
   given.commit(...ids.map((id) => given.decideFailure(id)));
   assert.deepEqual([given.texts[0], given.texts.length], [FIRST.replace('mail', 'mail:0'), 6]);
-  assert.match(given.texts[5], /^95 more task failures.*- shop:mail:5: failing/s);
+  assert.match(given.texts[5], /^95 more task failures.*- shop:mail:5: failed/s);
 });
 
 test('a rejected failure of an overlapping run does not use up the first message of its error', () => {

@@ -202,7 +202,10 @@ function formatSummary({ counts, schedules, hasMoreSchedules, counted }: Summary
     (kind, at) => `${counts[kind]} ${at === 0 ? 'more task ' : ''}${nounOf(kind, counts[kind])}`,
   );
   const formatTime = (ms: number): string => new Date(ms).toISOString().slice(11, 19);
-  const named = schedules.map(({ name, kind, atMs }) => `- ${name}: ${SCHEDULE_STATES[kind]} at ${formatTime(atMs)}`);
+  const named = schedules.map(({ name, kind, atMs, reportsRecovery }) => {
+    const state = kind === 'failure' && !reportsRecovery ? 'failed' : SCHEDULE_STATES[kind];
+    return `- ${name}: ${state} at ${formatTime(atMs)}`;
+  });
   const mayBeIncomplete = hasMoreSchedules || new TextEncoder().encode(named.join()).length > UNCUT_BYTES_MAX;
   const list = counts.failure > 0 ? ' To see all that are failing: xcron task list --health failing' : '';
   return [

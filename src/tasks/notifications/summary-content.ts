@@ -9,6 +9,8 @@ export interface SummaryEvent {
   readonly scheduleId: TaskId | null;
   readonly name: string;
   readonly atMs: number;
+  /** Otherwise a schedule may have recovered since its failure. */
+  readonly reportsRecovery?: boolean;
 }
 
 export interface SummaryLines {
