@@ -106,12 +106,9 @@ function placeMessage(
     const kind = kindOf(end, call);
     const request = isMailUrl(url) ? null : [format, headers, signature];
     const key = JSON.stringify([scope, url, request, kind === 'success', groupBy === 'job' ? [namespace, name] : null]);
-    return groups.byRecipient.add(
-      key,
-      end,
-      { kind, scheduleId, name: formatSummaryName(task), atMs: nowMs },
-      nextTaskId,
-    );
+    const reportsRecovery = task.definition.onFailure?.recovered === true;
+    const event = { kind, scheduleId, name: formatSummaryName(task), atMs: nowMs, reportsRecovery };
+    return groups.byRecipient.add(key, end, event, nextTaskId);
   }
   const error = hasFailure(end) ? end.errorType || (end.error ?? end.status) : null;
   const key = JSON.stringify([namespace, url, format, headers, signature, isDefault, name, end.type, error]);
