@@ -9,11 +9,11 @@ const STEPS = 20_000;
  * runs the first fifty seeds.
  */
 const PINNED: Readonly<Record<number, string>> = {
-  16: 'a leadership transfer is rejected right after a quorum check',
-  27: 'entries that one step appended and truncated are still written',
-  50: 'a heartbeat commits an entry without comparing its term',
-  122: 'a learner that does not know of its promotion refuses its vote',
-  185: 'a response to an earlier incarnation confirms a later read',
+  4: 'a heartbeat commits an entry without comparing its term',
+  16: 'a learner that does not know of its promotion refuses its vote',
+  18: 'a leadership transfer is rejected right after a quorum check',
+  185: 'a receiver refuses every chunk after its disk has ended inside one',
+  204: 'entries that one step appended and truncated are still written',
 };
 
 /** Asserts that the seed passes, and returns the hash of its trace. */
