@@ -51,9 +51,7 @@ export async function simulateSizeLimit(seed: number): Promise<readonly string[]
     const { fields, isProtected } = KINDS[kind];
     if (kind !== 'unknown') await sleep(clock, createRandom(seed, name).between(0, 40_000));
     const url = `http://${name}.test/run`;
-    // A retry of an unchanged PUT gets its response only if that is small enough to be recorded.
-    const body = kind.startsWith('keyed') ? { job: 'send' } : BODY;
-    const json = { schedule: new Date(clock.nowMs()).toISOString(), callback: { url, body }, ...fields };
+    const json = { schedule: new Date(clock.nowMs()).toISOString(), callback: { url, body: BODY }, ...fields };
     const call: Call = kind.startsWith('keyed')
       ? { method: 'PUT', path: `/v1/tasks/key:${name}`, json }
       : { method: 'POST', path: '/v1/tasks', json, headers: { 'idempotency-key': name } };

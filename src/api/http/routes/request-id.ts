@@ -3,12 +3,13 @@ import type { RequestContext } from '../../../node/service/client-request.ts';
 import type { CommandId } from '../../../tasks/decide/command.ts';
 import type { CommandResult } from '../../../tasks/decide/request-record.ts';
 import { COMMAND_RESULT_RETENTION_MS } from '../../../tasks/limits.ts';
+import type { TaskId } from '../../../tasks/task.ts';
 import { RECORDED_RESPONSE_CHARS_MAX, REQUEST_ID_CHARS_MAX } from '../limits.ts';
 import { findTaskByName } from '../requests/task-lookup.ts';
 import { type ApiError, apiError, outcomeUnknownError } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE } from '../responses/error-catalogue.ts';
 import { taskSchema } from '../responses/schemas.ts';
-import type { ApiContext, ApiRequest, ApiRoute, HandlerResult, HeaderParameter } from '../route.ts';
+import type { ApiContext, ApiRequest, ApiResponse, ApiRoute, HandlerResult, HeaderParameter } from '../route.ts';
 import { buildTaskResponse } from './tasks/tasks.ts';
 
 /** The HTTP side of I15 (tasks/decide/request-record.ts): which responses are recorded, and their replay. */
@@ -67,14 +68,14 @@ async function handleCopy(
 
   const known = await node.read('requestRecord', id, { consistency: 'stale' });
   const result =
-    (known.ok ? parseResponse(known.value) : null) ?? (await route.handle(request, { ...context, requestContext }));
+    (known.ok && known.value !== undefined ? await replayResponse(known.value, node) : null) ??
+    (await route.handle(request, { ...context, requestContext }));
   const error = 'failed' in result ? result : null;
   if ('stream' in result || (error !== null && ERROR_CATALOGUE[error.code].status >= 500)) return result;
 
   const mustRecord = isRetry || ('needsRecord' in result && result.needsRecord === true);
   if (mustRecord) {
-    const text = JSON.stringify(result);
-    const response = text.length > RECORDED_RESPONSE_CHARS_MAX ? null : text;
+    const response = serializeResponse(result, isSingleWrite);
     const { outcome } = await node.recordResponse(
       { requestId: id, response, isRefusal: error !== null },
       requestContext,
@@ -86,15 +87,43 @@ async function handleCopy(
   const read = await node.read('requestRecord', id);
   if (!read.ok) return isRetry ? outcomeUnknownError(null) : result;
   const record = read.value;
-  if (record?.kind !== 'task' || error === null) return parseResponse(record) ?? result;
+  if (record?.kind !== 'task' || error === null) return (await replayResponse(record, node)) ?? result;
   // Another copy has made the change, which is why this one failed a check such as If-Match.
-  const task = await findTaskByName(record.taskId, node, 'stale');
-  if (!('failed' in task)) return buildTaskResponse(node, task, route.success.status);
-  return task.code === 'task_not_found' ? task : outcomeUnknownError(record.taskId);
+  return respondWithTask({ taskId: record.taskId, status: route.success.status, headers: {} }, node);
 }
 
-const parseResponse = (record: CommandResult | undefined): HandlerResult | null =>
-  record?.kind === 'response' && record.response !== null ? (JSON.parse(record.response) as HandlerResult) : null;
+/** A response with a task, without its body. */
+interface TaskReference extends Required<Pick<ApiResponse, 'status' | 'headers'>> {
+  readonly taskId: TaskId;
+}
+
+async function respondWithTask(
+  { taskId, status, headers }: TaskReference,
+  node: ApiContext['node'],
+): Promise<HandlerResult> {
+  const task = await findTaskByName(taskId, node, 'stale');
+  if (!('failed' in task)) return buildTaskResponse(node, task, status, headers);
+  return task.code === 'task_not_found' ? task : outcomeUnknownError(taskId);
+}
+
+/** Returns null if the response is too large. A large task is recorded by its id, in an error for older nodes. */
+function serializeResponse(result: HandlerResult, isTask: boolean): string | null {
+  const text = JSON.stringify(result);
+  if (text.length <= RECORDED_RESPONSE_CHARS_MAX) return text;
+  if (!isTask || !('body' in result)) return null;
+  const { status, body, headers: { etag: _, ...headers } = {} } = result;
+  const reference: TaskReference = { taskId: (JSON.parse(body) as { readonly id: TaskId }).id, status, headers };
+  return JSON.stringify({ ...apiError('request_completed', ERROR_CATALOGUE.request_completed.meaning), reference });
+}
+
+async function replayResponse(
+  record: CommandResult | undefined,
+  node: ApiContext['node'],
+): Promise<HandlerResult | null> {
+  if (record?.kind !== 'response' || record.response === null) return null;
+  const result = JSON.parse(record.response) as HandlerResult & { readonly reference?: TaskReference };
+  return result.reference === undefined ? result : respondWithTask(result.reference, node);
+}
 
 /**
  * Whether the error of one item must fail a bulk request, so that its client sends another copy. The item may yet take

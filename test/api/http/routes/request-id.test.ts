@@ -87,13 +87,14 @@ describe('a request with an id', () => {
     assert.equal((await send('GET', '/v1/tasks/key:skipped')).json.next_at, json.next_at);
   });
 
-  test('has no late effect if its response was too large to store', async () => {
+  test('gets its response, and has no late effect, if its task is too large to record', async () => {
     const large = { ...TASK, callback: { ...TASK.callback, body: 'x'.repeat(RECORDED_RESPONSE_CHARS_MAX - 100) } };
     await put('large', large);
     const unchanged = copiesOf('PUT', '/v1/tasks/key:large', large);
-    assert.equal((await unchanged.retry()).headers['xcron-result'], 'unchanged');
+    for (const { status, headers, json } of [await unchanged.retry(), await unchanged.retry()])
+      assert.deepEqual([status, headers['xcron-result'], json.callback?.body], [200, 'unchanged', large.callback.body]);
     await send('DELETE', '/v1/tasks/key:large');
-    assert.equal((await unchanged.first()).json.code, 'request_completed');
+    assert.equal((await unchanged.first()).headers['xcron-result'], 'unchanged');
     assert.equal(await stateOf('large'), 'cancelled');
   });
 
