@@ -99,7 +99,7 @@ export function decideCreate(
   });
   if (!parsed.ok) return parsed;
   const schedule = seed !== undefined && parsed.value.kind === 'cron' ? { ...parsed.value, seed } : parsed.value;
-  const planned = planFirstDueTime(schedule, context, command.draft.ifPast);
+  const planned = planFirstDueTime(schedule, context, command.draft);
   if (!planned.ok) return planned;
   const { nextAtMs, isSkipped } = planned.value;
   const { idempotency, memory } = command;

@@ -1,6 +1,6 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { OccurrenceSpan, Schedule } from '../../schedule/types.ts';
-import { createRefusal, type Refusal } from '../decide/command.ts';
+import { createRefusal, type Refusal, type TaskDraft } from '../decide/command.ts';
 import { consumeOccurrences } from '../evolve/evolve-occurrences.ts';
 import type { Execution } from '../execution.ts';
 import type { PastInstantPolicy } from '../fields/choices.ts';
@@ -72,10 +72,12 @@ interface PlannedDueTime {
 export function planFirstDueTime(
   schedule: Schedule,
   { nowMs, planner }: PlanContext,
-  ifPast?: PastInstantPolicy,
+  { ifPast, initial }: Pick<TaskDraft, 'ifPast' | 'initial'>,
 ): Result<PlannedDueTime, Refusal> {
   if (schedule.kind === 'once') return planInstant(schedule.atMs, null, nowMs, ifPast);
-  const nextAtMs = planner.nextFireMs(schedule, jitterAdjustedStartMs(schedule, nowMs, planner));
+  // A task with a seed continues an earlier one, including a run that its jitter still delays.
+  const afterMs = initial?.seed === undefined ? jitterAdjustedStartMs(schedule, nowMs, planner) : nowMs;
+  const nextAtMs = planner.nextFireMs(schedule, afterMs);
   return nextAtMs === null ? NO_DUE_TIME : ok({ nextAtMs });
 }
 
