@@ -22,7 +22,8 @@ VOLUME /var/lib/xcron
 EXPOSE 8000
 # Graceful shutdown waits up to 35 s for in-flight callbacks (XCRON_STOP_TIMEOUT), so use "docker stop --time 60".
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["node", "-e", "const { XCRON_TLS_CERT: cert, XCRON_HTTP_PORT: port = 8000, XCRON_HTTP_BASE_PATH: path = '' } = process.env; require(cert ? 'https' : 'http').get({ host: '127.0.0.1', port, path: `${path}/livez`, rejectUnauthorized: false }, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
+# Like the node, the check ignores an empty variable, quotation marks and a Windows line ending.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["node", "-e", "const read = (name) => (process.env[name] ?? '').trim().replace(/^(['\"])(.*)\\1$/, '$2'); require(read('XCRON_TLS_CERT') ? 'https' : 'http').get({ host: '127.0.0.1', port: read('XCRON_HTTP_PORT') || 8000, path: read('XCRON_HTTP_BASE_PATH') + '/livez', rejectUnauthorized: false }, ({ statusCode }) => process.exit(statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
 # Node is PID 1, so it receives signals. With the V8 flags set here, the launcher need not restart Node (docs/decisions/0005-v8-flags.md).
 ENTRYPOINT ["node", "--min-semi-space-size=4", "--max-semi-space-size=16", "--heap-growing-percent=50", "/opt/xcron/src/cli/xcron.mjs"]
 CMD ["serve"]

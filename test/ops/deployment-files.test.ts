@@ -102,12 +102,13 @@ describe('the Docker image', () => {
     assert.deepEqual(validateEnvironment({ ...environment, XCRON_API_TOKEN: 'given-at-the-start' }), []);
     assert.match(validateEnvironment(environment).join(), /no API token is set/);
   });
-  for (const [status, scheme, code] of [
+  for (const [status, scheme, code, quote = '', end = ''] of [
     [200, 'http', 0],
     [503, 'http', 1],
     [200, 'https', 0],
+    [200, 'http', 0, '"', '\r'],
   ] as const) {
-    test(`the Docker health check reports ${code === 0 ? 'well' : 'ill'} when /livez responds with ${status} over ${scheme}`, async (t) => {
+    test(`the Docker health check reports ${code === 0 ? 'well' : 'ill'} when /livez responds with ${status} over ${scheme}${quote && ', with quoted variables'}`, async (t) => {
       const paths: (string | undefined)[] = [];
       const handler: RequestListener = (request, response) => {
         paths.push(request.url);
@@ -124,9 +125,9 @@ describe('the Docker image', () => {
       const { port } = server.address() as AddressInfo;
       const probe = spawn(process.execPath, args, {
         env: {
-          XCRON_HTTP_PORT: String(port),
-          XCRON_HTTP_BASE_PATH: '/x',
-          XCRON_TLS_CERT: scheme === 'http' ? '' : '/cert.pem',
+          XCRON_HTTP_PORT: `${quote}${port}${quote}${end}`,
+          XCRON_HTTP_BASE_PATH: `${quote}/x${quote}${end}`,
+          XCRON_TLS_CERT: scheme === 'http' ? end : '/cert.pem',
         },
       });
       assert.deepEqual(await once(probe, 'exit'), [code, null]);

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { userInfo } from 'node:os';
 import type { CommandContext } from '../action.ts';
+import { findOwnUser } from '../own-user.ts';
 import type { CronOptions } from './cron-options.ts';
 import type { CronLine } from './load-crontab.ts';
 
@@ -59,13 +59,4 @@ export function buildInvocation(
   // The dot resolves only in a directory that this user can enter.
   const hasHome = existsSync(`${env.HOME}/.`);
   return { file, args, env: { ...env, LOGNAME: username ?? inherited.LOGNAME }, cwd: hasHome ? env.HOME : '/', input };
-}
-
-function findOwnUser(): { readonly username?: string; readonly homedir: string } {
-  try {
-    return userInfo();
-  } catch {
-    // A container can run with a user id that has no account.
-    return { homedir: '/' };
-  }
 }

@@ -1,5 +1,5 @@
 import { hash, randomUUID } from 'node:crypto';
-import { hostname, userInfo } from 'node:os';
+import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
@@ -10,6 +10,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printSelectedNode, printUsageError } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
+import { findOwnUser } from '../own-user.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';
 import type { ImportEntry, ImportFile, LineDiagnostic, RejectedEntry } from './import-entry.ts';
 import { type ImportOutcome, printImportOutcome, toImportOutcomeJson } from './import-outcome.ts';
@@ -217,7 +218,7 @@ const HASH_CHARS = 8;
  * machine otherwise.
  */
 function defaultSetName(file: string, kind: ImportFile['kind'] = 'crontab'): string {
-  const piped = `${kind === 'crontab' ? '' : `${kind}s of `}${userInfo().username}@${hostname()}`;
+  const piped = `${kind === 'crontab' ? '' : `${kind}s of `}${findOwnUser().username ?? process.getuid?.()}@${hostname()}`;
   const source = file === '-' ? piped : `${hostname()}:${resolve(file)}`;
   if (source.length <= SET_CHARS_MAX) return source;
   const end = source.slice(HASH_CHARS + 1 - SET_CHARS_MAX).toWellFormed();

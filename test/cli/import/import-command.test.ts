@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -77,6 +79,18 @@ describe('task import', () => {
     assert.equal(node.created.size, 26);
     await runCliInProcess([...command, '--repeat']);
     assert.equal(node.created.size, 52);
+  });
+
+  test('task import works under a user id without an account', async (t) => {
+    const node = await startKeyTrackingNode(t);
+    const { mock } = t.mock.method(os, 'userInfo', () => assert.fail('uv_os_get_passwd returned ENOENT'));
+    syncBuiltinESMExports();
+    t.after(() => {
+      mock.restore();
+      syncBuiltinESMExports();
+    });
+    await runCliInProcess(['task', 'import', writeCrontab(t, '0 3 * * * /srv/a\n'), ...URL_FLAG, '--server', node.url]);
+    assert.equal(node.created.size, 1);
   });
 
   test('task import creates nothing for a task file, or for a crontab with an ambiguous user column', async (t) => {
