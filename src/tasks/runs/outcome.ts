@@ -80,7 +80,7 @@ type RequestOutcome =
 
 /** Statuses below 500 that are retried. All other 3xx and 4xx statuses fail the run immediately. */
 const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 425, 429]);
-const isRetryable = (status: number): boolean => RETRYABLE_STATUSES.has(status) || status >= 500;
+export const isRetryable = (status: number): boolean => RETRYABLE_STATUSES.has(status) || status >= 500;
 const GONE = 410;
 /** A worker's delay comes from the application's own code, whereas any proxy can send a `Retry-After`. */
 const WORKER_RETRY_AFTER_MAX_MS = 366 * 86_400_000;
@@ -167,7 +167,8 @@ function toOutcomeEvent(
         // With a status, alerts and released clients would give "200" as the reason for the failure.
         const rejection = { ...measured, status: null, error: RESPONSE_REJECTED_ERROR };
         const isFinal = delivery === 'at_most_once' || outcome.verdict === 'unchecked';
-        return isFinal ? { type: 'ExecutionFailed', ...rejection } : decideRetry(task, execution, rejection, context);
+        if (isFinal) return { type: 'ExecutionFailed', ...rejection };
+        return decideRetry(task, execution, rejection, context, Math.min(retryAfterMs ?? 0, RETRY_AFTER_MAX_MS));
       }
       const deferral =
         outcome.isDeferred || outcome.isInterrupted ? decideDeferral(task, execution, outcome, context) : null;
