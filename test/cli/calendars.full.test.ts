@@ -64,3 +64,17 @@ test('a calendar in a code page causes a warning, unless its encoding is set', a
   }
   assert.equal((await set('--encoding', 'unknown')).code, 2);
 });
+
+test('calendar set and apply warn once about text that could mean further days, even if nothing is written', async (t) => {
+  const { url } = await startInMemoryNode(t);
+  const file = join(createTemporaryDirectory(t), 'days.json');
+  const days = ['24 Dec 2038 (5 days)'];
+  writeFileSync(file, JSON.stringify(days));
+  const set = await runCliInProcess(['calendar', 'set', 'a', file, '--server', url]);
+  assert.match(set.err, /warning: 2038-12-24 in line 1 was read as one day/);
+  writeFileSync(file, JSON.stringify({ calendars: [{ name: 'b', days }] }));
+  for (const flags of [['--dry-run'], [], []]) {
+    const { err } = await runCliInProcess(['apply', file, ...flags, '--server', url]);
+    assert.equal(err.match(/warning: calendar b: 2038-12-24 was read as one day/g)?.length, 1, err);
+  }
+});

@@ -43,6 +43,8 @@ export async function applyInstallation(
 
   const changes = settings.changes.filter(({ result }) => result !== 'unchanged');
   const pending = options.dryRun === true ? [] : changes;
+  for (const { title, warnings, result } of settings.changes)
+    if (options.dryRun === true || result === 'unchanged') printWarnings(terminal, title, warnings);
   const first = pending.filter((one) => !one.followsTasks);
   const last = pending.filter((one) => one.followsTasks);
   const stop = (code: ExitCode): ExitCode => {
@@ -77,11 +79,17 @@ async function writeSettings(
     const response = await root.withNamespace(namespace).send(request);
     if (!response.ok) return printFailure(terminal, response, title);
     // Only the response for a calendar has these fields.
-    const { warnings = [], dropped_runs }: ReceivedFrom<'setCalendar'> = response.json;
-    for (const warning of warnings) terminal.err(`xcron: warning: ${title}: ${escapeControlCharacters(warning)}`);
+    const { warnings, dropped_runs }: ReceivedFrom<'setCalendar'> = response.json;
+    printWarnings(terminal, title, warnings);
     printDroppedRuns(terminal, dropped_runs, namespace);
   }
   return null;
+}
+
+/** Omits the line number, which refers to the request body and not to the file. */
+function printWarnings(terminal: Terminal, title: string, warnings: readonly string[] = []): void {
+  for (const warning of warnings)
+    terminal.err(`xcron: warning: ${title}: ${escapeControlCharacters(warning.replace(' in line 1', ''))}`);
 }
 
 function printOutcomes(

@@ -19,6 +19,7 @@ export interface SettingChange {
   readonly result: 'created' | 'changed' | 'unchanged';
   readonly fields: readonly FieldDiff[];
   readonly movedRuns?: ReceivedFrom<'setCalendar'>['moved_runs'];
+  readonly warnings?: readonly string[] | undefined;
   readonly namespace: string | null;
   readonly request: ApiRequest<'setCalendar' | OperationSection['route']>;
   /** A new or lower task quota is written last, because a namespace may hold more tasks than its quota allows. */
@@ -148,8 +149,8 @@ async function planCalendar(
   // The line in the message refers to the request body, not to the file.
   if (!dryRun.ok) return dryRun.code === 'validation_failed' ? dryRun.message.replaceAll(' in line 1', '') : dryRun;
   const title = `calendar ${qualifyCalendarName(namespace ?? undefined, name)}`;
-  const change = { section: 'calendars', title, fields: [], namespace, request, followsTasks: false };
-  const { changed, days = [], workdays = [], moved_runs } = dryRun.json;
+  const { changed, days = [], workdays = [], moved_runs, warnings } = dryRun.json;
+  const change = { section: 'calendars', title, fields: [], warnings, namespace, request, followsTasks: false };
   if (!changed) return { ...change, result: 'unchanged' };
   const stored = await client.send({ route: 'getCalendar', method: 'GET', path, expectedField: 'days' });
   if (!stored.ok && stored.code !== 'calendar_not_found') return stored;

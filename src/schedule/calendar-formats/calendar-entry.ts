@@ -17,6 +17,8 @@ export interface CalendarEntry extends EventTexts {
   readonly days: readonly DaySpan[];
   /** Why the event cannot be read. The upload is rejected unless the event is omitted. */
   readonly problem?: string;
+  /** Set if the line has text that could mean further days. */
+  readonly warning?: string | undefined;
 }
 
 export interface ParsedEntries {

@@ -15,6 +15,7 @@ const END =
 const OTHER_BOUND = /\b(?:week|month|quarter|year|fiscal|excl|exclusive)\b/;
 /** Includes `24.12.` and `Dec 24`, so that a bound without a year is refused instead of ignored. */
 const DATE_CELL = /\d{4}[-/.]|^[ "]{0,2}(?:\d\d?(?:\.\d\d?\.|\/\d\d?|[ -][A-Z][a-z]{2})|[A-Z][a-z]{2} \d\d?)[ "]{0,2}$/;
+const DURATION_NAME = /^(?:(?:number of |no\. of |num_?)?days|duration.*|length|tage|dauer|[天日]数)$/i;
 const DATE_NAME = whole('date|day|datum|дата|日期|日付');
 /** The headings of the column with the holiday's name, best first. `day name` and `country name` are not among them. */
 const NAME_COLUMNS = [
@@ -36,7 +37,7 @@ const FLAG_NAMES = [
   ['work', whole('(?:work|working|business|trading)day|working|arbeitstag|рабочий(?:день)?|工作日|上班|営業日')],
 ] as const;
 
-const COLUMNS_MAX = 200;
+export const COLUMNS_MAX = 200;
 /** A table with rows for a whole week lists more than days off. */
 const WEEK_DAYS = 7;
 const MONTH_DAYS = 28;
@@ -118,11 +119,19 @@ export function findNameCell(row: string, { separator, nameIndex }: Columns): st
   return quoted?.replaceAll('""', '"') ?? cell?.split(/\s#/, 1)[0];
 }
 
+/** Returns the name of a column that gives this row a length of several days. */
+export function findDurationColumn(row: string, { separator, names }: Columns): string | undefined {
+  const index = names.findIndex((name) => DURATION_NAME.test(name));
+  return index >= 0 && Number.parseFloat(unquote(splitRow(row, separator)[index])) > 1 ? names[index] : undefined;
+}
+
 /** Rewrites a row as a line of a list: with its range in one cell, and without its flags. */
 export function toListLine(row: string, { separator, range, flags }: Columns): string {
   const cells = splitRow(row, separator);
   if (range !== null && /\d/.test(cells[range.end] ?? '')) {
     const start = unquote(cells[range.start]);
+    // With a date in a third column, dropping the end would turn a range into one day.
+    if (start === '' && cells.filter((cell) => DATE_CELL.test(cell)).length > 1) return row;
     cells[range.start] = start === '' ? '' : `${start}/${unquote(cells[range.end])}`;
     cells[range.end] = '';
   }

@@ -10,26 +10,38 @@ import {
   refuseTooManyEntries,
   toEpochDay,
 } from './calendar-error.ts';
-import { applyFlags, describeUnknownFlag, findColumns, findNameCell, toListLine } from './day-columns.ts';
+import {
+  applyFlags,
+  describeUnknownFlag,
+  findColumns,
+  findDurationColumn,
+  findNameCell,
+  toListLine,
+} from './day-columns.ts';
 import { findMarker, isWorkdayLabel, whole } from './event-markers.ts';
-import { describeMidnightEnd, describeUnreadDay } from './unread-days.ts';
-import { findDateOrder, normalizeMarks, rewriteDates } from './written-dates.ts';
+import { checkRemainder, describeMidnightEnd } from './unread-days.ts';
+import { type DateOrder, findDateOrder, normalizeMarks, rewriteDates } from './written-dates.ts';
 
 /** Parser for plain lists and CSV files with one day or range per line. */
 
 const LABELS_CHARS_MAX = 1_000;
 
-export function parseDayList(text: string): CalendarResult<ParsedEntries> {
+export function parseDayList(
+  text: string,
+  locate = (index: number) => `line ${index + 1}`,
+  knownOrder: DateOrder | null = null,
+): CalendarResult<ParsedEntries> {
   const lines = text.split('\n');
   if (lines.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries('lines');
   // If every row has a year-first date, dates in other forms are only labels.
-  const plain = parseRows(lines);
+  const plain = parseRows(lines, locate);
   if (plain.ok) return ok({ entries: plain.value, order: null });
   const rows = joinQuotedLines(text);
-  const order = findDateOrder(rows);
-  const rewritten = rows.map((row, index) => rewriteDates(row, order, `line ${index + 1}`));
+  const order = knownOrder ?? findDateOrder(rows);
+  const rewritten = rows.map((row, index) => rewriteDates(row, order, locate(index)));
   const entries = parseRows(
     rewritten.map((row, index) => (row.ok ? row.value : (rows[index] ?? ''))),
+    locate,
     rewritten.map((row) => (row.ok ? undefined : row.error.message)),
   );
   return entries.ok ? ok({ entries: entries.value, order }) : entries;
@@ -47,6 +59,7 @@ const joinQuotedLines = (text: string): readonly string[] =>
 /** `dateProblems` has the same indexes as `lines`. */
 function parseRows(
   lines: readonly string[],
+  locate: (index: number) => string,
   dateProblems: readonly (string | undefined)[] = [],
 ): CalendarResult<readonly CalendarEntry[]> {
   const entries: CalendarEntry[] = [];
@@ -57,8 +70,13 @@ function parseRows(
   const columns = findColumns(lines.slice(0, firstRow).filter(hasContent), rows);
   for (const [index, line] of lines.entries()) {
     if (index < firstRow || !hasContent(line)) continue;
-    const location = `line ${index + 1}`;
-    const parsed = parseLine(toListLine(line, columns), location, findNameCell(line, columns));
+    const location = locate(index);
+    const parsed = parseLine(
+      toListLine(line, columns),
+      location,
+      findNameCell(line, columns),
+      findDurationColumn(line, columns),
+    );
     const entry = parsed.ok && parsed.value !== null ? applyFlags(parsed.value, line, columns, location) : parsed;
     const dateProblem = dateProblems[index];
     if (dateProblem !== undefined) problems.push(dateProblem);
@@ -78,7 +96,7 @@ function parseRows(
 const hasContent = (line: string): boolean => !/^\s*(?:#|\/\/)/.test(line) && /[\p{L}\p{N}]/u.test(line);
 
 /** Whether a line is a title or a row of column names. The only number that it may contain is a year. */
-const isHeading = (line: string): boolean => !/\d/.test(line.replace(/(?<!\d)20\d\d(?!\d)/g, ''));
+export const isHeading = (line: string): boolean => !/\d/.test(line.replace(/(?<!\d)20\d\d(?!\d)/g, ''));
 
 /**
  * Matches a year-first date, optionally with the midnight that spreadsheets and databases append, or a year-last date,
@@ -99,7 +117,12 @@ const PARTIAL_RANGE_END =
   /^\s*(?:\/(?!\s*\p{L}\p{L})|(?:to|until|through|bis)\s+\d|(?:--?|\.\.)\s*\d{1,2}(?:[-.]\d{1,2})?\.?\s*(?:["',;]|$))/iu;
 
 /** Parses the day or range in a line, and its labels. The value is null if the line has no date. */
-export function parseLine(rawLine: string, location: string, nameCell?: string): CalendarResult<CalendarEntry | null> {
+export function parseLine(
+  rawLine: string,
+  location: string,
+  nameCell?: string,
+  durationColumn?: string,
+): CalendarResult<CalendarEntry | null> {
   const [line = ''] = normalizeMarks(rawLine).split(/\s#/, 1);
   const multipleDaysMessage = `${location} has more than one day: write a range as 2027-12-24/2027-12-31 or in columns named start and end, and other days on separate lines`;
   const days: number[] = [];
@@ -132,14 +155,15 @@ export function parseLine(rawLine: string, location: string, nameCell?: string):
   const after = line.slice(end);
   if (throughDay > fromDay && MIDNIGHT_CELL.test(after) && !after.includes(':59'))
     return refuseCalendar(describeMidnightEnd(location));
-  const unread = describeUnreadDay(
-    { before, after, dates: days.map(formatEpochDay), allowsDatesInLabels: true },
+  const warning = checkRemainder(
+    { before, after, dates: days.map(formatEpochDay), allowsDatesInLabels: true, durationColumn },
     location,
   );
-  if (unread !== null) return refuseCalendar(unread);
+  if (!warning.ok) return warning;
   const [, comment = ''] = /\s#(.*)$/s.exec(rawLine) ?? [];
   const labels = `${before.replace(/"$/, '')}\n${after.replace(/^"/, '')}`;
-  return ok(toEntry({ fromDay, throughDay }, labels.slice(0, LABELS_CHARS_MAX), comment.trim(), nameCell));
+  const entry = toEntry({ fromDay, throughDay }, labels.slice(0, LABELS_CHARS_MAX), comment.trim(), nameCell);
+  return ok({ ...entry, warning: warning.value });
 }
 
 /** Cells that tables put before the name: a row number, a year or a weekday. */

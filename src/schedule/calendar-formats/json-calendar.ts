@@ -1,3 +1,4 @@
+import { isRecord } from '../../lib/base/is-record.ts';
 import { ok } from '../../lib/base/result.ts';
 import { extractRawJsonItems, findJsonSpan } from '../../lib/text/json-span.ts';
 import { describeJsonError } from '../../lib/text/json-syntax-error.ts';
@@ -14,6 +15,7 @@ import {
   truncateForMessage,
 } from './calendar-error.ts';
 import { parseLine } from './day-list.ts';
+import { type JsonRow, parseJsonRows } from './json-rows.ts';
 import { type DateOrder, findDateOrder, rewriteDates } from './written-dates.ts';
 
 /** Parses a list of days, or an object as the API returns it. Only `days` and `workdays` affect scheduling. */
@@ -29,7 +31,8 @@ export function parseJsonCalendar(sent: string): CalendarResult<ParsedEntries> {
   const items = [days, workdays].flatMap((list): unknown[] =>
     Array.isArray(list) ? list.slice(0, CALENDAR_ENTRIES_MAX) : [],
   );
-  const order = findDateOrder(items.filter((item) => typeof item === 'string'));
+  const values = items.flatMap((item) => (isRecord(item) ? Object.values(item) : [item]));
+  const order = findDateOrder(values.filter((item) => typeof item === 'string'));
   const off = Array.isArray(days) ? parseDays(text, 'days', order) : ok([]);
   if (!off.ok) return off;
   const extra = Array.isArray(workdays) ? parseDays(text, 'workdays', order) : ok([]);
@@ -54,19 +57,25 @@ function parseDays(text: string, field: string, order: DateOrder | null): Calend
   if (items.length > CALENDAR_ENTRIES_MAX) return refuseTooManyEntries(field);
   const entries: CalendarEntry[] = [];
   const problems: string[] = [];
+  const objects: JsonRow[] = [];
   let at = findJsonSpan(text, [field])?.start ?? 0;
   let line = text.slice(0, at).split('\n').length;
   for (const item of items) {
     const start = text.indexOf(item, at);
     line += text.slice(at, start).split('\n').length - 1;
     at = start + item.length;
+    const location = `line ${line}`;
+    line += item.split('\n').length - 1;
     const day = tryParseJson(item);
-    const entry = typeof day === 'string' ? parseDay(day, order, `line ${line}`) : ok(null);
+    const entry = typeof day === 'string' ? parseDay(day, order, location) : ok(null);
     if (!entry.ok) problems.push(entry.error.message);
     else if (entry.value !== null) entries.push(entry.value);
-    else problems.push(`${truncateForMessage(item)} in line ${line} is not a date: write it as "2027-12-24"`);
+    else if (isRecord(day)) objects.push({ fields: new Map(Object.entries(day)), location });
+    else problems.push(`${truncateForMessage(item)} in ${location} is not a date: write it as "2027-12-24"`);
   }
-  return problems.length === 0 ? ok(entries) : refuseAll(problems, 'lines');
+  if (problems.length > 0) return refuseAll(problems, 'lines');
+  const rows = parseJsonRows(objects, order);
+  return rows.ok ? ok([...entries, ...rows.value.entries]) : rows;
 }
 
 /** Skips an item of another shape, because the JSON of other programs can have its own `events`. */

@@ -3,7 +3,7 @@ import { formatEpochDay } from '../calendar-content.ts';
 import { type CalendarResult, refuseCalendar, toEpochDay } from './calendar-error.ts';
 import { ENGLISH_WEEKDAY } from './date-words.ts';
 import { expandShortRanges } from './short-ranges.ts';
-import { describeMidnightEnd, describeUnreadDay } from './unread-days.ts';
+import { checkRemainder, describeMidnightEnd } from './unread-days.ts';
 
 /** Rewrites dates such as `25.12.2027` and `Dec 25, 2027` as `2027-12-25`. */
 
@@ -122,7 +122,7 @@ export function rewriteDates(rawLine: string, order: DateOrder | null, location:
     return refuseCalendar(`the first day in ${location} has no year: write each date in full`);
   const [before = '', ...between] = texts;
   const after = [...line.slice(end).split(/\s#/, 1), ...between].join('\n');
-  const unread = describeUnreadDay({ before, after, dates: dates.slice(0, 2), allowsDatesInLabels: false }, location);
-  if (unread !== null) return refuseCalendar(unread);
+  const checked = checkRemainder({ before, after, dates: dates.slice(0, 2), allowsDatesInLabels: false }, location);
+  if (!checked.ok) return checked;
   return ok(texts.map((text, index) => text + dates[index]).join('') + line.slice(end));
 }

@@ -108,7 +108,8 @@ const writtenCalendarSchema = closedObject({
   changed: Type.Boolean({ description: 'False if the calendar already had these days and events.' }),
   warnings: Type.Optional(
     Type.Array(Type.String(), {
-      description: 'Undecodable text, patterns that match no event, and content that was not stored.',
+      description:
+        'Undecodable text, lines that could mean further days, patterns that match no event, and content that was not stored.',
     }),
   ),
   moved_runs: Type.Optional(movedRunsSchema),
@@ -134,7 +135,7 @@ const setCalendar = defineRoute({
     minItems: 1,
     maxItems: 1_000,
     description:
-      'Valid dates, such as `2038-01-01`, and ranges with the earlier day first, such as `2038-12-24/2038-12-26`. At least one must be in the future. An object with `days` and `workdays`, as GET returns it, is also accepted.',
+      'Valid dates, such as `2038-01-01`, and ranges with the earlier day first, such as `2038-12-24/2038-12-26`. At least one must be in the future. An object with `days` and `workdays`, as GET returns it, is also accepted. Objects in a list are read like the rows of a CSV file.',
   }),
   dryRunIn: 'query',
   file: {
