@@ -70,6 +70,8 @@ export interface SenderLimits {
    * its excerpt says that the response was cut, unless a success rule needs the whole body.
    */
   readonly successBytesMax: number;
+  /** How many bodies of up to 1 MiB are buffered for success rules. Further ones are paused, except one per target. */
+  readonly bufferedBodiesMax: number;
   /** The maximum size of the response headers. Exceeding it is the error `response_invalid`. */
   readonly responseHeadBytesMax: number;
 }
@@ -91,6 +93,7 @@ export const SENDER_LIMITS: Omit<SenderLimits, 'lookupsMax'> = {
   connectionAgeMsMax: 300_000,
   responseBytesMax: 64 * 1_024,
   successBytesMax: 64 * 1_024 * 1_024,
+  bufferedBodiesMax: 32,
   responseHeadBytesMax: 64 * 1_024,
 };
 

@@ -13,8 +13,8 @@ import { createNameServerProbe, createSharedDnsLookup, type DnsLookup, type Shar
 import type { FailedAddresses, OriginAddress } from './failed-addresses.ts';
 import { type AddressRules, checkAddress, type SsrfGuard } from './ssrf-guard.ts';
 
-/** TCP sends keep-alive probes after a connection has been idle for a minute. */
-const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
+/** TCP sends keep-alive probes after a connection has been idle for a minute. A paused socket reads little ahead. */
+const TCP_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000, readableHighWaterMark: 16_384 };
 
 export interface ConnectProgress {
   lookup: LookupProgress;

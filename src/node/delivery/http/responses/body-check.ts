@@ -3,15 +3,28 @@ import { findExcessiveNesting } from '../../../../lib/text/json-span.ts';
 import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
 import type { SuccessRule } from '../../../../tasks/fields/success-rule-field.ts';
 import type { RuleVerdict } from '../../../../tasks/runs/outcome.ts';
-import { CharsetDecoder } from './charset.ts';
+import { CharsetDecoder, decodeBody, PRESCAN_BYTES } from './charset.ts';
 
 /** Deeply nested JSON takes several times as long to parse. */
 const JSON_DEPTH_MAX = 256;
+/** Enough to recognize a secret that reaches into a match. The usual excerpt shows a match that begins earlier. */
+const CONTEXT_CHARS = 128;
+const PASSAGE_CHARS_MAX = 4_096;
+/** After an invalid sequence, Node's decoders for GBK, EUC-JP and ISO-2022-JP throw if the next chunk is tiny. */
+const LAST_CHUNK_BYTES_MIN = 16;
+
+/** A forbidden text, and the passage of the body around it, which is not redacted. */
+export interface TextMatch {
+  readonly text: string;
+  readonly passage: string;
+  readonly charset: string;
+}
 
 export interface Rejection {
   readonly verdict: Exclude<RuleVerdict, 'status_allowed'>;
   /** Continues "Status 200, but". It never quotes the body. */
   readonly reason: string;
+  readonly match?: TextMatch;
 }
 
 export const rejectUnchecked = (cause: string): Rejection => ({
@@ -27,17 +40,28 @@ const rejectMismatch = (condition: string, cause: string): Rejection => ({
 /** Finds texts in a stream. Each part is searched together with the end of the previous one. */
 class TextSearch {
   readonly missing: Set<string>;
+  /** The passage around the first match of each forbidden text. */
+  readonly passages = new Map<string, string>();
+  readonly #forbidden: readonly string[];
   readonly #tailChars: number;
   #tail = '';
 
   constructor({ contains = [], notContains = [] }: SuccessRule) {
     this.missing = new Set([...contains, ...notContains]);
-    this.#tailChars = Math.max(1, ...this.missing.values().map(({ length }) => length));
+    this.#forbidden = notContains;
+    this.#tailChars = CONTEXT_CHARS + Math.max(1, ...this.missing.values().map(({ length }) => length));
   }
 
   append(part: string): void {
+    for (const [text, passage] of this.passages)
+      this.passages.set(text, passage + part.slice(0, PASSAGE_CHARS_MAX - passage.length));
     const recent = this.#tail + part;
-    for (const text of this.missing) if (recent.includes(text)) this.missing.delete(text);
+    for (const text of this.missing) {
+      const at = recent.indexOf(text);
+      if (at !== -1) this.missing.delete(text);
+      if (at >= CONTEXT_CHARS && this.#forbidden.includes(text))
+        this.passages.set(text, recent.slice(at - CONTEXT_CHARS).slice(0, PASSAGE_CHARS_MAX));
+    }
     this.#tail = recent.slice(-this.#tailChars);
   }
 }
@@ -45,44 +69,60 @@ class TextSearch {
 /** Checks `contains` and `not_contains` as the body arrives, in constant memory. */
 export class StreamCheck {
   readonly #rule: SuccessRule;
-  readonly #decoder: CharsetDecoder;
+  readonly #contentType: string;
   readonly #searches: Readonly<Record<CharsetDecoder['choice'], TextSearch>>;
+  #decoder: CharsetDecoder | null = null;
+  #pending: Buffer = Buffer.alloc(0);
 
   constructor(rule: SuccessRule, contentType: string) {
     this.#rule = rule;
-    this.#decoder = new CharsetDecoder(contentType);
+    this.#contentType = contentType;
     this.#searches = { declared: new TextSearch(rule), utf8: new TextSearch(rule) };
   }
 
-  append(chunk: Buffer, isLast = false): void {
-    const { declared, utf8 } = this.#decoder.decode(chunk, isLast);
-    this.#searches.declared.append(declared);
-    this.#searches.utf8.append(utf8);
+  append(chunk: Buffer): void {
+    this.#pending = Buffer.concat([this.#pending, chunk]);
+    if (this.#pending.length < PRESCAN_BYTES + LAST_CHUNK_BYTES_MIN) return;
+    this.#search(this.#pending.subarray(0, -LAST_CHUNK_BYTES_MIN), false);
+    this.#pending = Buffer.from(this.#pending.subarray(-LAST_CHUNK_BYTES_MIN));
   }
 
-  finish(): Rejection | null {
-    this.append(Buffer.alloc(0), true);
-    const { missing } = this.#searches[this.#decoder.choice];
-    return checkTexts(this.#rule, (text) => !missing.has(text));
+  #search(bytes: Buffer, isLast: boolean): CharsetDecoder {
+    this.#decoder ??= new CharsetDecoder(this.#contentType, bytes);
+    const { declared, utf8 } = this.#decoder.decode(bytes, isLast);
+    this.#searches.declared.append(declared);
+    this.#searches.utf8.append(utf8);
+    return this.#decoder;
+  }
+
+  /** A caller that has the whole body passes it here instead of appending it. */
+  finish(rest = this.#pending): Rejection | null {
+    const { choice, charset, hasInvalidBytes } = this.#search(rest, true);
+    const { missing, passages } = this.#searches[choice];
+    const forbidden = this.#rule.notContains?.find((text) => !missing.has(text));
+    if (forbidden !== undefined) {
+      const rejection = rejectMismatch('not_contains', `the body contains ${JSON.stringify(forbidden)}`);
+      // The copy frees the body's text, and repairs a surrogate pair that was cut.
+      const passage = Buffer.from(passages.get(forbidden) ?? '').toString();
+      return passage === '' ? rejection : { ...rejection, match: { text: forbidden, passage, charset } };
+    }
+    const mayBeGarbled = (text: string): boolean => hasInvalidBytes && /\P{ASCII}/u.test(text);
+    const lacking = this.#rule.contains?.find((text) => missing.has(text) && !mayBeGarbled(text));
+    if (lacking !== undefined) return rejectMismatch('contains', `the body lacks ${JSON.stringify(lacking)}`);
+    return missing.values().some(mayBeGarbled) ? rejectUnchecked(`is not valid ${charset.toUpperCase()}`) : null;
   }
 }
 
 /** Checks all conditions against a whole body. */
-export function checkBody(rule: SuccessRule, body: string): Rejection | null {
-  const rejection = checkTexts(rule, (text) => body.includes(text));
-  if (rejection !== null || rule.json === undefined) return rejection;
+export function checkBody(rule: SuccessRule, bytes: Buffer, contentType: string): Rejection | null {
+  const rejection = rule.contains || rule.notContains ? new StreamCheck(rule, contentType).finish(bytes) : null;
+  if (rejection?.verdict === 'mismatch' || rule.json === undefined) return rejection;
+  const body = decodeBody(bytes, contentType, true);
   if (/^\s*[[{]/.test(body) && findExcessiveNesting(body, JSON_DEPTH_MAX) !== null)
     return rejectUnchecked(`is nested more than ${JSON_DEPTH_MAX} levels deep`);
   const value = tryParseJson(body);
   const cause = value === undefined ? 'the body is not valid JSON' : findJsonMismatch(rule.json, value, []);
-  return cause === null ? null : rejectMismatch('json', cause);
-}
-
-function checkTexts({ contains, notContains }: SuccessRule, isFound: (text: string) => boolean): Rejection | null {
-  const forbidden = notContains?.find(isFound);
-  if (forbidden !== undefined) return rejectMismatch('not_contains', `the body contains ${JSON.stringify(forbidden)}`);
-  const missing = contains?.find((text) => !isFound(text));
-  return missing === undefined ? null : rejectMismatch('contains', `the body lacks ${JSON.stringify(missing)}`);
+  return cause === null ? rejection : rejectMismatch('json', cause);
 }
 
 function findJsonMismatch(expected: unknown, actual: unknown, path: readonly string[]): string | null {

@@ -12,17 +12,18 @@ import { decodeBody } from './charset.ts';
 import type { CheckQueue } from './check-queue.ts';
 import { type BodyBytes, COMPRESSED_BYTES_MAX, decompress, parseCodings } from './decompress.ts';
 import { extractVisibleText, HTML_SOURCE_BYTES_MAX, isHtml, SUCCESS_HTML_SOURCE_BYTES_MAX } from './html-text.ts';
+import { excerptMatch } from './match-excerpt.ts';
 import { RESPONSE_EXCERPT_BYTES_MAX, SUCCESS_EXCERPT_BYTES_MAX, truncateToBytes } from './response.ts';
 
 export const BYTES_PER_MIB = 1_024 * 1_024;
 /** The limit for a body that a rule needs in one piece, because it is compressed or must be parsed. */
 const BUFFERED_BYTES_MAX = BYTES_PER_MIB;
-/** A larger body waits in the `CheckQueue`. */
+/** A larger body waits for the `BufferBudget`, and in the `CheckQueue`. */
 const SMALL_BODY_BYTES_MAX = 16_384;
 /** Enough for a result that exceeds its limit, even in UTF-16 with a byte order mark. */
 const RESULT_SOURCE_BYTES_MAX = 2 * (RESULT_BYTES_MAX + 4);
 /** Large, because each outgrown buffer is garbage, whereas pages that are never written take no memory. */
-const GROWTH_FACTOR = 16;
+const GROWTH_FACTOR = 64;
 const EMPTY = Buffer.alloc(0);
 
 export type ResponseHeaders = Readonly<Record<string, string | string[] | undefined>>;
@@ -41,7 +42,7 @@ interface BodyOptions {
 }
 
 export interface ResponseBody {
-  /** The start of the text, for the excerpt. The caller must redact it. */
+  /** The text from its start or from a forbidden text, for the excerpt. The caller must redact it. */
   readonly text: string | null;
   /** The run's result, redacted. */
   readonly output: string | null;
@@ -76,8 +77,11 @@ export class BodyReader {
     );
   }
 
-  /** Copies the bytes, because undici reuses their memory. With one buffer, tiny chunks take no extra memory. */
-  append(chunk: Buffer): void {
+  /**
+   * Copies the bytes, because undici reuses their memory. With one buffer, tiny chunks take no extra memory. Returns
+   * whether the body needs a share of the `BufferBudget`.
+   */
+  append(chunk: Buffer): boolean {
     this.#stream?.append(chunk);
     const bytesMax = Math.max(this.#decodedBytesMax, this.#codings.length > 0 ? COMPRESSED_BYTES_MAX : 0);
     const neededBytes = this.#keptBytes + chunk.length;
@@ -88,6 +92,7 @@ export class BodyReader {
       this.#buffer = grown;
     }
     this.#keptBytes += chunk.copy(this.#buffer, this.#keptBytes);
+    return bytesMax === BUFFERED_BYTES_MAX && this.#keptBytes > SMALL_BODY_BYTES_MAX;
   }
 
   /** `isComplete` is false if the caller has stopped reading. Only a compressed or large body yields a promise. */
@@ -105,23 +110,28 @@ export class BodyReader {
       const small = await decompress(received, this.#codings, SMALL_BODY_BYTES_MAX);
       if (small.extent !== 'truncated') return this.#read(small, isComplete);
     }
-    return this.#options.checks.run(this.#options.origin, async () =>
-      this.#read(await decompress(received, this.#codings, BUFFERED_BYTES_MAX), isComplete),
-    );
+    return this.#options.checks.run(this.#options.origin, async () => {
+      const body = this.#read(await decompress(received, this.#codings, BUFFERED_BYTES_MAX), isComplete);
+      // Frees the memory before the next body is admitted. A buffer that has waited would need a full collection.
+      const { buffer } = received.bytes;
+      if (buffer instanceof ArrayBuffer && buffer.byteLength === BUFFERED_BYTES_MAX) buffer.transfer(0);
+      return body;
+    });
   }
 
   #read(body: BodyBytes, isComplete: boolean): ResponseBody {
-    const { rule, hasSuccessStatus, isResult } = this.#options;
+    const { rule, hasSuccessStatus, isResult, exposed } = this.#options;
     const rejection = rule === null ? null : this.#check(rule, body, isComplete);
     const isSuccess = hasSuccessStatus && rejection === null;
     const output = isSuccess && isResult ? this.#readResult(body) : null;
-    return { text: this.#readText(body, isSuccess), output, rejection };
+    const matched = rejection?.match && excerptMatch(rejection.match, this.#isHtml, exposed);
+    return { text: matched ?? this.#readText(body, isSuccess), output, rejection };
   }
 
   #check(rule: SuccessRule, { bytes, extent }: BodyBytes, isComplete: boolean): Rejection | null {
     if (!isComplete) return rejectUnchecked(`exceeds ${this.#options.readBytesMax / BYTES_PER_MIB} MiB`);
     if (this.#stream !== null) return this.#stream.finish();
-    if (extent === 'whole') return checkBody(rule, decodeBody(bytes, this.#contentType, true));
+    if (extent === 'whole') return checkBody(rule, bytes, this.#contentType);
     if (extent === 'damaged') return rejectUnchecked('does not decompress');
     const cause = rule.json === undefined ? 'is compressed' : 'must be parsed as JSON';
     return rejectUnchecked(`${cause} and exceeds ${BUFFERED_BYTES_MAX / BYTES_PER_MIB} MiB`);
@@ -148,7 +158,7 @@ export class BodyReader {
     const { exposed } = this.#options;
     const source = bytes.subarray(0, RESULT_SOURCE_BYTES_MAX);
     const isWhole = extent === 'whole' && source.length === bytes.length;
-    const decoded = decodeBody(source, this.#contentType, isWhole);
+    const decoded = decodeBody(source, this.#contentType, isWhole, true);
     const redactable = exposed === null ? decoded : chooseRedactableText(decoded, source, exposed);
     const text = redactable.slice(0, RESULT_BYTES_MAX + 1);
     const isIntact = isWhole && (isUtf8(bytes) || !text.includes('\ufffd'));

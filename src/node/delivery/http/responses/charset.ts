@@ -1,17 +1,29 @@
 import { isUtf8 } from 'node:buffer';
 import { TextDecoder } from 'node:util';
 import { findEncoding } from '../../../../lib/text/text-encoding.ts';
+import { isHtml } from './html-text.ts';
 
 const CHARSET_PARAMETER = /;\s*charset\s*=\s*["']?([\w.:-]+)/i;
+/** A page declares its charset within this many bytes (HTML Standard, "Specifying the document's character encoding"). */
+export const PRESCAN_BYTES = 1_024;
+const META_CHARSET = /<meta\s[^>]*?charset\s*=\s*["']?([\w.:-]+)/i;
+const JSON_TYPE = /^[^;]*[/+]json\b/i;
 const BYTE_ORDER_MARKS = Object.entries({ 'utf-8': 'efbbbf', 'utf-16le': 'fffe', 'utf-16be': 'feff' });
 const MARK_BYTES_MAX = 3;
 const ASCII_RUN_CHARS = 8;
 const ASCII_RUN = new RegExp(`[ -~]{${ASCII_RUN_CHARS}}`);
 
 /** Returns what valid UTF-8 must contain to overrule the charset, since a short text can be valid in both by chance. */
-function getUtf8Evidence(charset: string): RegExp {
+function getUtf8Evidence(charset: string, prefersUtf8: boolean): RegExp {
   if (charset.startsWith('utf-16')) return ASCII_RUN;
-  return /^(?:gb|big5|euc|shift_jis)/.test(charset) ? /[\u0800-\uffff]/ : /[\x80-\uffff]/;
+  return !prefersUtf8 && /^(?:gb|big5|euc|shift_jis)/.test(charset) ? /[\u0800-\uffff]/ : /[\x80-\uffff]/;
+}
+
+function findMetaCharset(bytes: Buffer): string {
+  const start = bytes.toString('latin1', 0, PRESCAN_BYTES).replace(/<!--.*?(?:-->|$)/gs, '');
+  const charset = findEncoding(META_CHARSET.exec(start)?.[1] ?? 'utf-8') ?? 'utf-8';
+  // In UTF-16, the tag would not have been readable.
+  return charset.startsWith('utf-16') ? 'utf-8' : charset;
 }
 
 /**
@@ -19,16 +31,30 @@ function getUtf8Evidence(charset: string): RegExp {
  * default charset and send UTF-8. Only the whole body can show that, so each chunk is decoded in both ways.
  */
 export class CharsetDecoder {
-  #charset: string;
-  #start: Buffer = Buffer.alloc(0);
-  #declared: TextDecoder | null = null;
-  /** Null once the body cannot be mislabelled UTF-8. */
-  #utf8: TextDecoder | null = null;
+  readonly #declared: TextDecoder;
+  readonly #utf8Evidence: RegExp;
+  /** Null once the body cannot be UTF-8. */
+  #utf8: TextDecoder | null = new TextDecoder('utf-8', { fatal: true });
   #utf8Tail = '';
   #hasUtf8Evidence = false;
+  #hasReplacement = false;
 
-  constructor(contentType: string) {
-    this.#charset = findEncoding(CHARSET_PARAMETER.exec(contentType)?.[1] ?? 'utf-8') ?? 'utf-8';
+  /** `start` has at least `PRESCAN_BYTES`, unless the body is shorter. JSON should be UTF-8 (RFC 8259 §8.1). */
+  constructor(contentType: string, start: Buffer, isJson = JSON_TYPE.test(contentType)) {
+    const hex = start.toString('hex', 0, MARK_BYTES_MAX);
+    const label =
+      BYTE_ORDER_MARKS.find(([, mark]) => hex.startsWith(mark))?.[0] ?? CHARSET_PARAMETER.exec(contentType)?.[1];
+    const charset = label === undefined ? undefined : findEncoding(label);
+    this.#declared = new TextDecoder(charset ?? (isHtml(contentType) ? findMetaCharset(start) : 'utf-8'));
+    this.#utf8Evidence = getUtf8Evidence(this.charset, isJson || charset === undefined);
+  }
+
+  get charset(): string {
+    return this.#declared.encoding;
+  }
+
+  get hasInvalidBytes(): boolean {
+    return this.#hasReplacement && this.#utf8 === null;
   }
 
   /** Which of the two texts is right, judging by the bytes so far. */
@@ -37,20 +63,10 @@ export class CharsetDecoder {
   }
 
   /** A partial character waits for the next chunk. In the last one, it becomes U+FFFD like any invalid byte. */
-  decode(chunk: Buffer, isLast: boolean): { readonly declared: string; readonly utf8: string } {
-    const bytes = this.#declared === null ? Buffer.concat([this.#start, chunk]) : chunk;
-    if (this.#declared === null) {
-      const start = bytes.toString('hex', 0, MARK_BYTES_MAX);
-      if (!isLast && BYTE_ORDER_MARKS.some(([, mark]) => mark !== start && mark.startsWith(start))) {
-        this.#start = bytes;
-        return { declared: '', utf8: '' };
-      }
-      this.#charset = BYTE_ORDER_MARKS.find(([, mark]) => start.startsWith(mark))?.[0] ?? this.#charset;
-      this.#declared = new TextDecoder(this.#charset);
-      if (this.#charset !== 'utf-8') this.#utf8 = new TextDecoder('utf-8', { fatal: true });
-    }
+  decode(bytes: Buffer, isLast: boolean): { readonly declared: string; readonly utf8: string } {
     // Without `stream`, some Node versions decode Windows-1252 as Latin-1 (nodejs/node#60888).
     const declared = this.#declared.decode(bytes, { stream: true }) + (isLast ? this.#declared.decode() : '');
+    this.#hasReplacement ||= declared.includes('\ufffd');
     return { declared, utf8: this.#decodeUtf8(bytes, isLast) };
   }
 
@@ -60,8 +76,9 @@ export class CharsetDecoder {
     if (this.#utf8 === null) return '';
     try {
       const text = this.#utf8.decode(bytes, { stream: !isLast });
+      if (this.charset === 'utf-8') return '';
       const recent = this.#utf8Tail + text;
-      this.#hasUtf8Evidence ||= getUtf8Evidence(this.#charset).test(recent);
+      this.#hasUtf8Evidence ||= this.#utf8Evidence.test(recent);
       this.#utf8Tail = recent.slice(-ASCII_RUN_CHARS);
       return text;
     } catch {
@@ -72,11 +89,11 @@ export class CharsetDecoder {
 }
 
 /** Decodes a body, or its start. Unless it `isWhole`, a partial character at its end is dropped. */
-export function decodeBody(bytes: Buffer, contentType: string, isWhole: boolean): string {
+export function decodeBody(bytes: Buffer, contentType: string, isWhole: boolean, isJson?: true): string {
   const label = CHARSET_PARAMETER.exec(contentType)?.[1]?.toLowerCase() ?? 'utf-8';
   // Nearly all bodies need no decoder.
   if (label === 'utf-8' && isUtf8(bytes)) return bytes.toString().replace(/^\ufeff/, '');
-  const decoder = new CharsetDecoder(contentType);
+  const decoder = new CharsetDecoder(contentType, bytes, isJson);
   const texts = decoder.decode(bytes, isWhole);
   return texts[decoder.choice];
 }

@@ -16,6 +16,20 @@ export const COMPRESSED_BYTES_MAX = 65_536;
 const CODINGS_MAX = 2;
 /** HTTP limits the window of zstd to 8 MiB (RFC 9659). */
 const ZSTD_WINDOW_LOG_MAX = 23;
+/** Brotli and zstd fill a window of megabytes even from a tiny body, so a process runs only this many at once. */
+const LARGE_DECODERS_MAX = 8;
+const decoderTurns = Array.from({ length: LARGE_DECODERS_MAX }, () => Promise.resolve());
+
+async function decodeInTurn(decode: () => Promise<BodyBytes>): Promise<BodyBytes> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  decoderTurns.push(promise);
+  await decoderTurns.shift();
+  try {
+    return await decode();
+  } finally {
+    resolve();
+  }
+}
 
 type DecoderFactory = (input: Buffer) => Transform & Zlib;
 
@@ -55,7 +69,9 @@ export async function decompress(
   for (const [at, createDecoder] of decoders.entries()) {
     const outputBytesMax = at === decoders.length - 1 ? bytesMax : Math.max(bytesMax, COMPRESSED_BYTES_MAX);
     const frames = codings[at] === 'zstd' ? splitZstdFrames(body.bytes) : [body.bytes];
-    const { bytes, extent } = await decodePrefix(createDecoder(body.bytes), body.bytes, frames, outputBytesMax);
+    const decode = (): Promise<BodyBytes> =>
+      decodePrefix(createDecoder(body.bytes), body.bytes, frames, outputBytesMax);
+    const { bytes, extent } = await (codings[at] === 'br' || codings[at] === 'zstd' ? decodeInTurn(decode) : decode());
     // A proxy may have decoded the body and kept the header.
     if (extent === 'damaged' && bytes.length === 0 && isPlainText(received.bytes)) return received;
     body = { bytes, extent: body.extent === 'whole' ? extent : body.extent };

@@ -5,6 +5,11 @@ const HTTP_PREFIX = 'HTTP/1.';
 const LF = 10;
 const CR = 13;
 const EMPTY = Buffer.alloc(0);
+/**
+ * Enough to see that a body is large. The rest of the first 64 KiB keeps the socket above its high-water mark, so a
+ * response that must wait for the `BufferBudget` does not take another 64 KiB.
+ */
+const FIRST_READ_BYTES_MAX = 20_480;
 
 /**
  * Matches an interim response, which precedes the final one (RFC 9110 §15.2). 101 is excluded, because xcron never
@@ -177,7 +182,8 @@ export function installHeadNormalizer(
 
   socket.read = (size?: number): unknown => {
     for (;;) {
-      const chunk: unknown = read(size);
+      const isLarge = isHead && size === undefined && socket.readableLength > FIRST_READ_BYTES_MAX;
+      const chunk: unknown = read(isLarge ? FIRST_READ_BYTES_MAX : size);
       if (!(chunk instanceof Buffer)) return chunk;
       const normalized = processChunk(chunk);
       if (normalized.length > 0) return normalized;

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { isUtf8 } from 'node:buffer';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
@@ -12,10 +13,12 @@ import {
   type ResponseHeaders,
 } from '../../../../../src/node/delivery/http/responses/body-reader.ts';
 import { CheckQueue } from '../../../../../src/node/delivery/http/responses/check-queue.ts';
-import { formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
+import { type ExposedSecrets, formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-field.ts';
 import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';
+import { GroupScenario } from '../../../../tasks/group-scenario.ts';
+import { draft, responseOutcome } from '../../../../tasks/scenario.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startHttpTarget } from '../test-servers.ts';
 
@@ -24,17 +27,21 @@ const NO_ERROR: SuccessRule = { notContains: ['Fatal error'] };
 const SECRET = 'hunter2-token';
 const REFERENCE = formatSecretReference('key');
 
-async function read(rule: SuccessRule | null, headers: ResponseHeaders, ...chunks: Buffer[]): Promise<ResponseBody> {
-  const reader = new BodyReader({
+function createReader(rule: SuccessRule | null, headers: ResponseHeaders, exposed: ExposedSecrets | null): BodyReader {
+  return new BodyReader({
     origin: 'http://app.test',
     headers,
     hasSuccessStatus: true,
     isResult: true,
     rule,
-    exposed: null,
+    exposed,
     checks,
     readBytesMax: 64 * BYTES_PER_MIB,
   });
+}
+
+async function read(rule: SuccessRule | null, headers: ResponseHeaders, ...chunks: Buffer[]): Promise<ResponseBody> {
+  const reader = createReader(rule, headers, null);
   for (const chunk of chunks) reader.append(chunk);
   return await reader.finish(true);
 }
@@ -110,7 +117,9 @@ randomizedTest('in any charset, compression and chunking, the verdict equals tha
         const isMet = code !== 1 && contains.every(isFound) && !notContains.some(isFound);
         assert.equal(body.rejection?.verdict, isMet ? undefined : 'mismatch', label);
         assert.equal(body.text ?? '', text, label);
-        assert.equal(body.output ?? '', isMet ? text : '', label);
+        // A result that is valid in both charsets is read as UTF-8.
+        const result = encode === toGbk && isUtf8(encode(text)) ? encode(text).toString() : text;
+        assert.equal(body.output ?? '', isMet ? result : '', label);
       }),
     );
   }
@@ -164,7 +173,7 @@ test('an error at the end of a long page is found, and an endless page is not ac
   const page = Buffer.alloc(2_000_000, 'x');
   const failed = await receive(t, 200, 'text/html', [page, toUtf8('<b>Fatal error</b>')]);
   const firstLine = 'Status 200, but success_if.not_contains failed: the body contains "Fatal error"\n';
-  assert.deepEqual([failed.verdict, failed.excerpt], ['mismatch', firstLine.padEnd(1_024, 'x')]);
+  assert.deepEqual([failed.verdict, failed.excerpt], ['mismatch', `${firstLine}Fatal error`]);
   function* repeatPage(): Generator<Buffer> {
     for (;;) yield page;
   }
@@ -218,4 +227,78 @@ test('a body that is compressed by a transfer coding is checked too', async (t) 
     ['done', undefined],
   ] as const)
     assert.equal((await receive(t, 200, 'text/plain', [gzipSync(text)], NO_ERROR, headers)).verdict, verdict);
+});
+
+const splitBytes = (bytes: Buffer): Buffer[] => [...bytes].map((byte) => Buffer.of(byte));
+const LOG = 'imported a row\n'.repeat(300);
+
+test('a page is decoded by its meta charset, and invalid bytes cannot hide a non-ASCII text', async () => {
+  const rule = { notContains: ['失败'] };
+  for (const [bytes, successIf, verdict] of [
+    [toGbk('<!-- <meta charset=big5> --><meta charset="gbk">失败'), rule, 'mismatch'],
+    [toGbk(`<META http-equiv=Content-Type content="text/html; charset=gb2312">${LOG}败`), rule, undefined],
+    [toUtf8('<meta charset="gbk">José'), { contains: ['José'] }, undefined],
+    [toGbk('失败'), rule, 'unchecked'],
+    [toGbk('失败'), { contains: ['失败'] }, 'unchecked'],
+    [toGbk('失败'), { ...rule, contains: ['done'] }, 'mismatch'],
+    [toGbk('失败'), NO_ERROR, undefined],
+    [toUtf8('\ufffd'), rule, undefined],
+    [Buffer.of(0xff, ...toUtf8('完成')), { contains: ['完成'] }, undefined],
+  ] as const) {
+    const headers = { 'content-type': 'text/html' };
+    const streamed = await read(successIf, headers, ...splitBytes(bytes));
+    const buffered = await read(successIf, { ...headers, 'content-encoding': 'gzip' }, gzipSync(bytes));
+    assert.deepEqual([streamed.rejection?.verdict, buffered.rejection?.verdict], [verdict, verdict], String(bytes));
+  }
+});
+
+test('JSON that is valid UTF-8 is read as UTF-8 despite its label', async () => {
+  const text = '{"name":"José"}';
+  for (const [type, rule] of [
+    ['text/html', null],
+    ['application/json', { json: { name: 'José' } }],
+  ] as const)
+    assert.equal((await read(rule, { 'content-type': `${type}; charset=gbk` }, toUtf8(text))).output, text);
+});
+
+test('an invalid sequence before a tiny chunk does not throw', async () => {
+  for (const [label, hex] of Object.entries({ gb18030: '81308120', 'euc-jp': '8fa120', 'iso-2022-jp': '1b242820' }))
+    for (let length = 1_015; length < 1_045; length += 1) {
+      const chunks = [Buffer.alloc(length, 'x'), ...splitBytes(Buffer.from(hex, 'hex'))];
+      assert.equal(
+        (await read(NO_ERROR, { 'content-type': `text/plain; charset=${label}` }, ...chunks)).rejection,
+        null,
+      );
+    }
+});
+
+test('the excerpt starts at a late match, whether the page is streamed or compressed', async () => {
+  const page = toUtf8(`${LOG}<b>Fatal error</b>: no database`);
+  for (const [coding, chunks] of Object.entries({ identity: splitBytes(page), gzip: [gzipSync(page)] })) {
+    const { text } = await read(NO_ERROR, { 'content-type': 'text/html', 'content-encoding': coding }, ...chunks);
+    assert.equal(text, 'Fatal error: no database');
+  }
+});
+
+test('an excerpt that starts at a match shows no part of a secret', async (t) => {
+  const { excerpt } = await receive(t, 200, 'text/html', [toUtf8(`${LOG}Fatal error: ${SECRET}.`)]);
+  assert.ok(excerpt?.endsWith(`\nFatal error: ${REFERENCE}.`), String(excerpt));
+  for (const secret of ['k/ERR/Zq', `${'k/'.repeat(2_000)}ERR/Zq`, `k/ERR${'/Zq'.repeat(2_000)}`])
+    for (const echo of [secret, encodeURIComponent(secret), secret.replaceAll('/', '&#47;'), `\x81${secret}`])
+      for (const type of ['text/html', 'text/plain; charset=gbk']) {
+        const reader = createReader({ notContains: ['ERR'] }, { 'content-type': type }, new Map([['key', [secret]]]));
+        reader.append(Buffer.from(`${LOG}${echo} ERR ${echo}.`, 'latin1'));
+        assert.doesNotMatch((await reader.finish(true)).text ?? '', /Zq|k\//);
+      }
+});
+
+test('a rejected response delays its retry by Retry-After', async (t) => {
+  const { retryAfterMs } = await receive(t, 200, 'text/plain', [toUtf8('Fatal error')], NO_ERROR, {
+    'retry-after': '600',
+  });
+  const given = new GroupScenario();
+  const id = given.start({ callback: draft().callback });
+  const rejection = { verdict: 'mismatch', retryAfterMs } as const;
+  const [event = assert.fail()] = given.decideEnd(id, { ...responseOutcome(200), ...rejection }).events;
+  assert.equal('nextAttemptAtMs' in event && event.nextAttemptAtMs, given.nowMs + 600_000);
 });
