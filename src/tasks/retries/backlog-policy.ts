@@ -18,7 +18,7 @@ import { startDeadlineAtMs } from '../runs/start-deadline.ts';
 import { hasFailedAtTarget } from '../runs/superseded-runs.ts';
 import { type ExpiryCause, failUnsentRun, type RunEndDecision } from '../runs/unsent-runs.ts';
 import type { Task } from '../task.ts';
-import { classifyTargetFailure, describeOutageWait } from './outage.ts';
+import { describeOutageWait } from './outage.ts';
 import { findOutageSkipRecord } from './recorded-outages.ts';
 import {
   hasDefaultAttempts,
@@ -27,6 +27,7 @@ import {
   outageWaitDeadlineMs,
   waitStartedAtMs,
 } from './retry-policy.ts';
+import { classifyForRetry } from './token-outage.ts';
 
 /**
  * Backlog policy: decides how long runs wait behind an open circuit breaker, and when the waiting run of a recurring
@@ -107,7 +108,7 @@ export function decideSupersededRetry(
   isRouteDown: boolean,
 ): RunEndDecision | null {
   const last = execution.attempts.at(-1);
-  if (last === undefined || !isAwaitingRetry(execution) || classifyTargetFailure(last) === null) return null;
+  if (last === undefined || !isAwaitingRetry(execution) || classifyForRetry(last) === null) return null;
   const keepsFailing = isRetryPaced(execution) || (isRouteDown && task.definition.overlap === 'allow');
   if (!keepsFailing || context.nowMs < supersededAtMs(task, execution, context.planner)) return null;
   const verdict = endSupersededRun(task, execution, {

@@ -16,7 +16,8 @@ import { isKeyFailureDue } from '../notifications/failing-keys.ts';
 import { runExpiresAtMs } from '../occurrences/due-times.ts';
 import { hasLostReplacement } from '../runs/lost-replacement.ts';
 import type { RetryPolicy, Task } from '../task.ts';
-import { classifyTargetFailure, type FailureKind } from './outage.ts';
+import type { FailureKind } from './outage.ts';
+import { classifyForRetry, isTokenOutage, TOKEN_FAILURE_TTL_MS, TOKEN_RETRY_DELAY_MS_MAX } from './token-outage.ts';
 
 /**
  * Retry policy: decides whether a failure uses up an attempt, and when the next attempt is made.
@@ -91,7 +92,7 @@ export function decideRetry(
   waitMinMs = 0,
 ): AttemptFailed | ExecutionFailed {
   const { nowMs, random, target } = context;
-  const kind = classifyTargetFailure(measured);
+  const kind = classifyForRetry(measured);
   const backoffMs = Math.max(
     Math.round(backoffCeilingMs(task.definition.retry, execution.failures) * random),
     waitMinMs,
@@ -99,7 +100,7 @@ export function decideRetry(
   const plan =
     kind === null || target === undefined
       ? { delayMs: backoffMs, isFree: false }
-      : planRetry(task, execution, { kind, startMs: measured.startedAtMs, backoffMs }, { ...context, target });
+      : planRetry(task, execution, { kind, measured, backoffMs }, { ...context, target });
   const nextAttemptAtMs = nowMs + (plan?.delayMs ?? 0);
   const isExhausted = plan === null || (!plan.isFree && execution.failures + 1 >= task.definition.retry.attempts);
   const failsForKey =
@@ -116,7 +117,11 @@ export function decideRetry(
 function planRetry(
   task: Task,
   execution: Execution,
-  { kind, startMs, backoffMs }: { readonly kind: FailureKind; readonly startMs: number; readonly backoffMs: number },
+  {
+    kind,
+    measured,
+    backoffMs,
+  }: { readonly kind: FailureKind; readonly measured: AttemptMeasurement; readonly backoffMs: number },
   { nowMs, random, target, resumedAtMs = 0 }: OutcomeContext & { readonly target: TargetHealthView },
 ): { readonly delayMs: number; readonly isFree: boolean } | null {
   const { retry } = task.definition;
@@ -124,9 +129,18 @@ function planRetry(
   const downSinceMs = Math.min(streak.sinceMs, (kind === 'unreachable' ? target.unreachableSinceMs : null) ?? nowMs);
   // A job can be days old when its worker goes away (I16).
   const leftAtMs = destinationOf(task.definition).kind === 'worker' ? downSinceMs : 0;
-  const endMs = outageWaitDeadlineMs(retry, Math.max(waitStartedAtMs(execution), resumedAtMs, leftAtMs), downSinceMs);
+  // A circuit breaker holds a due time this long before the run's own wait starts. A token endpoint has no breaker.
+  const heldMs = isTokenOutage(measured) ? OUTAGE_WAIT_CUSTOM_RETRY_MS : 0;
+  const fromMs = Math.max(waitStartedAtMs(execution), resumedAtMs, leftAtMs);
+  const endMs = outageWaitDeadlineMs(retry, fromMs, downSinceMs + heldMs);
   const remainingMs = Math.min(endMs, finalAttemptAtMs(task, execution)) - nowMs;
-  if (isDefaultPolicy(retry) && startMs >= endMs) return null;
+  if (isDefaultPolicy(retry) && measured.startedAtMs >= endMs) return null;
+  if (isTokenOutage(measured)) {
+    if (nowMs >= endMs) return { delayMs: Math.max(backoffMs, TOKEN_FAILURE_TTL_MS), isFree: false };
+    const jitterMs = Math.min(nowMs - streak.sinceMs, TOKEN_RETRY_DELAY_MS_MAX - TOKEN_FAILURE_TTL_MS) * random;
+    const delayMs = TOKEN_FAILURE_TTL_MS + Math.round(jitterMs);
+    return { delayMs: remainingMs > 0 ? Math.min(delayMs, remainingMs) : delayMs, isFree: true };
+  }
   if (kind === 'unreachable') {
     if (nowMs >= endMs) return { delayMs: backoffMs, isFree: false };
     // The circuit breaker holds the retry. The growing delay only matters if connections succeed for other runs.
@@ -173,7 +187,7 @@ function streakOf(execution: Execution, kind: FailureKind, nowMs: number) {
   const streak = { reached: 0, unreachable: 0, sinceMs: nowMs };
   let isSameKind = true;
   for (const attempt of failedAttempts(execution)) {
-    const earlier = classifyTargetFailure(attempt);
+    const earlier = classifyForRetry(attempt);
     if (earlier === null) return streak;
     isSameKind &&= (earlier === 'unreachable') === (kind === 'unreachable');
     if (isSameKind) streak.sinceMs = Math.min(streak.sinceMs, attempt.endedAtMs ?? nowMs);
@@ -196,7 +210,7 @@ function sparesUsed(execution: Execution): number {
   const { attempts, failures, revivedAtMs = 0 } = execution;
   const before = attempts.findLast(({ claimedAtMs }) => claimedAtMs < revivedAtMs)?.number ?? 0;
   const made = attempts.filter(({ number, result }) => number > before && result !== 'withheld');
-  const reached = made.filter((attempt) => classifyTargetFailure(attempt) !== 'unreachable');
+  const reached = made.filter((attempt) => classifyForRetry(attempt) !== 'unreachable');
   return countDroppedAttempts(execution) + reached.length - 1 - failures;
 }
 
@@ -219,13 +233,13 @@ export function isAwaitingRetry(execution: Execution): boolean {
 export function isExemptFromRetryBudget({ definition }: Task, { attempts }: Execution): boolean {
   const last = attempts.at(-1);
   if (last?.isPolled !== true || last.result !== 'failed') return false;
-  return classifyTargetFailure(last) === null && destinationOf(definition).kind === 'worker';
+  return classifyForRetry(last) === null && destinationOf(definition).kind === 'worker';
 }
 
 /** Whether the run is past its quick retries, or could not reach its target at all. */
 export function isRetryPaced(execution: Execution): boolean {
   const [last] = failedAttempts(execution);
-  const kind = last === undefined ? null : classifyTargetFailure(last);
+  const kind = last === undefined ? null : classifyForRetry(last);
   return kind !== null && (kind === 'unreachable' || streakOf(execution, kind, 0).reached > RETRIES_BEFORE_PACING);
 }
 
@@ -237,7 +251,7 @@ export function mayExpediteRetry(
 ): boolean {
   const [last] = failedAttempts(execution);
   if (last === undefined) return false;
-  const kind = classifyTargetFailure(last);
+  const kind = classifyForRetry(last);
   // A 429 or 503 response may have specified a time in `Retry-After`.
   if (kind === null) return by === 'operator' && last.status !== 429 && last.status !== 503;
   // The last attempt is reserved for the deadline, so that a shorter outage cannot fail the run.
@@ -248,7 +262,7 @@ export function mayExpediteRetry(
 /** The earliest time for an expedited retry. An explicit backoff is never shortened, regardless of its jitter. */
 export function earliestRetryMs({ definition: { retry } }: Task, execution: Execution): number {
   const [last] = failedAttempts(execution);
-  if (last === undefined || isDefaultPolicy(retry) || classifyTargetFailure(last) === 'unreachable') return 0;
+  if (last === undefined || isDefaultPolicy(retry) || classifyForRetry(last) === 'unreachable') return 0;
   return Math.min(
     execution.nextAttemptAtMs ?? 0,
     (last.endedAtMs ?? 0) + backoffCeilingMs(retry, execution.failures - 1),

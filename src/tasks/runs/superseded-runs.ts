@@ -1,5 +1,6 @@
 import type { Attempt, Execution } from '../execution.ts';
 import { classifyTargetFailure } from '../retries/outage.ts';
+import { isTokenOutage } from '../retries/token-outage.ts';
 
 /** Classifies runs that the next run has ended. Their state, `skipped` or `cancelled`, does not show a failure. */
 
@@ -13,14 +14,16 @@ function isUndelivered(attempt: Attempt): boolean {
   return attempt.result === 'withheld' || kind === 'unreachable' || kind === 'unavailable' || isDeclined(attempt);
 }
 
+const isOwnFailure = (attempt: Attempt): boolean => attempt.result === 'failed' && !isUndelivered(attempt);
+
 /** Whether an attempt failed for another reason than an unreachable target, which may therefore have done the work. */
 export const hasFailedAtTarget = ({ attempts }: Execution): boolean =>
-  attempts.some((attempt) => attempt.result === 'failed' && !isUndelivered(attempt));
+  attempts.some((attempt) => isOwnFailure(attempt) && !isTokenOutage(attempt));
 
 /** Classifies a run that `overlap: replace` cancels. Undefined if it has not failed, or might still have succeeded. */
-export function classifyReplacedRun(execution: Execution): Execution['countsAs'] {
-  if (hasFailedAtTarget(execution)) return 'failed';
-  const { attempts } = execution;
+export function classifyReplacedRun({ attempts }: Execution): Execution['countsAs'] {
+  // Every member stores this result, so exempting a token outage would need a new entry version.
+  if (attempts.some(isOwnFailure)) return 'failed';
   return attempts.some(({ result }) => result === 'failed') && attempts.every(isUndelivered) ? 'missed' : undefined;
 }
 

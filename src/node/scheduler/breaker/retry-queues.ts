@@ -4,7 +4,6 @@ import { type BacklogAlert, getBacklogAlert } from '../../../tasks/notifications
 import { mayAlertOnStall } from '../../../tasks/notifications/stalled-runs.ts';
 import type { SchedulePlanner } from '../../../tasks/occurrences/due-times.ts';
 import { supersededAtMs } from '../../../tasks/retries/backlog-policy.ts';
-import { classifyTargetFailure } from '../../../tasks/retries/outage.ts';
 import {
   finalAttemptAtMs,
   isAwaitingRetry,
@@ -13,6 +12,7 @@ import {
   previousAttemptStartMs,
   waitStartedAtMs,
 } from '../../../tasks/retries/retry-policy.ts';
+import { classifyForRetry, isTokenOutage } from '../../../tasks/retries/token-outage.ts';
 import type { Task } from '../../../tasks/task.ts';
 import type { JobHold } from '../job-holds.ts';
 import {
@@ -118,12 +118,14 @@ export class RetryQueues {
     const budgeted = isWakeable ? use.wakeable : use.dormant;
     queues.put(isExempt ? use.exempt : budgeted, position, 'pinned');
     updateOldest(isExempt ? use.exempt.gate : use.gate, scheduledAtMs);
-    const isTargetFailure = classifyTargetFailure(last) !== null;
+    const isTargetFailure = classifyForRetry(last) !== null;
     const deadlines = [
       finalAttemptAtMs(task, execution),
       isTargetFailure ? supersededAtMs(task, execution, planner) : Number.POSITIVE_INFINITY,
     ];
     this.#deadlines.set(position, Math.min(...deadlines.filter((atMs) => !isChecked || atMs > nowMs)));
+    // The route has not failed, but a backlog alert quotes its reason.
+    if (use.route.state === 'up' && isTokenOutage(last)) use.route.reason = 'token_unavailable';
     if (isTargetFailure) this.#watch(position, task, execution, use.route, waitStartedAtMs(execution));
     // The target recovered while this request was in flight, or before this node had read the run.
     if (isWakeable && !isChecked && use.wokenAtMs > last.claimedAtMs) this.wake([use], nowMs);

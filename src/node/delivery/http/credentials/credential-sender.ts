@@ -1,10 +1,14 @@
 import { invariant } from '../../../../lib/base/invariant.ts';
 import { ok } from '../../../../lib/base/result.ts';
+import { maskUrl } from '../../../../tasks/retries/outage.ts';
+import { TOKEN_OUTAGE_PREFIX } from '../../../../tasks/retries/token-outage.ts';
+import { isSuccessResponse } from '../../../../tasks/runs/outcome.ts';
 import type { CallbackErrorCode, CallbackOutcome, WithheldReason } from '../callback.ts';
 import { createCachingUrlParser } from '../callback-url.ts';
 import { createSender, type OutgoingRequest, type Sender, type SenderOptions, type WaitListener } from '../sender.ts';
 import type { CredentialStore, OAuthClient } from './callback-credentials.ts';
 import { checkCredentialScope } from './credential-scope.ts';
+import type { RouteAccess } from './route-access.ts';
 import { type AccessToken, TokenCache } from './token-cache.ts';
 import { requestToken } from './token-request.ts';
 
@@ -21,6 +25,12 @@ interface PendingAttempt {
   stopReason: WithheldReason | null;
 }
 
+interface Grant {
+  readonly client: OAuthClient;
+  readonly access: RouteAccess;
+  token: AccessToken;
+}
+
 const isRetryAfterRejection = ({ retryState }: OutgoingRequest): boolean => retryState?.tokenRejectedAtMs !== undefined;
 
 /** Whether a 401 would fail the run. Such an attempt waits for the replacement of a rejected token. */
@@ -30,19 +40,26 @@ const isRejectionFinal = (request: OutgoingRequest): boolean =>
 /** Creates a sender that applies `options.credentials`. Without any, it is the plain sender. */
 export function createCredentialSender(options: SenderOptions): Sender {
   const sender = createSender(options);
-  return options.credentials === undefined ? sender : wrapSender(sender, options.credentials, options);
+  if (options.credentials === undefined) return sender;
+  // Token requests have their own slots, and appear in no statistics or trace.
+  const { receivers, onTransition, targets, sharedBy, limits, secrets, ...connecting } = options;
+  return wrapSender(sender, createSender(connecting), options.credentials, options);
 }
 
 /**
  * Enforces the scope of credentials, and provides access tokens. An attempt that waits for a token holds no slot. It is
  * passed to the sender again only if nothing was written (I6).
  */
-function wrapSender(sender: Sender, credentials: CredentialStore, options: SenderOptions): Sender {
+export function wrapSender(
+  sender: Sender,
+  tokenSender: Sender,
+  credentials: CredentialStore,
+  options: Pick<SenderOptions, 'clock' | 'broken'>,
+): Sender {
   const { clock } = options;
-  // Token requests have their own slots, and appear in no statistics or trace.
-  const { receivers, onTransition, targets, sharedBy, limits, secrets, ...connecting } = options;
-  const tokenSender = createSender(connecting);
-  const tokens = new TokenCache(clock, (client) => requestToken(tokenSender, client));
+  const tokens: TokenCache = new TokenCache(clock, (client) =>
+    requestToken(tokenSender, client, tokens.listRecent(client.name)),
+  );
   const parseUrl = createCachingUrlParser();
   const pending = new Map<string, PendingAttempt>();
   const waitingForToken = new Set<PendingAttempt>();
@@ -80,26 +97,31 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
   }
 
   function acquireToken(attempt: PendingAttempt, client: OAuthClient): void {
-    const failWith = (cause: string): void =>
-      fail(attempt, 'token_unavailable', `OAuth client "${client.name}": ${cause}`);
+    const { request } = attempt;
+    const failWith = (cause: string, prefix = ''): void =>
+      fail(attempt, 'token_unavailable', `${prefix}OAuth client "${client.name}": ${cause}`);
     const token = tokens.get(client);
+    const access = tokens.accessOf(client, maskUrl(request.url) ?? '');
     if (attempt.restarts > RESTARTS_MAX) failWith('its tokens expire before the request can be sent');
-    else if (token !== null && isSuitable(token, attempt.request)) dispatch(attempt, { client, token });
+    else if (token !== null && isSuitable(token, request) && !access.needsNewToken(token, clock.monotonicMs()))
+      dispatch(attempt, { client, access, token });
     else {
       waitingForToken.add(attempt);
-      const resumed = tokens.renew(client).then((result) => {
+      const isLastAttempt = request.retryState?.isLastAttempt === true;
+      const renewal = isLastAttempt && token === null ? tokens.renewWithRetry(client) : tokens.renew(client);
+      const resumed = renewal.then((result) => {
         if (!waitingForToken.delete(attempt)) return;
-        if (result.ok) dispatch(attempt, { client, token: result.value });
-        // The run would fail otherwise, and the old token may still work.
-        else if (attempt.request.retryState?.isLastAttempt && token !== null && tokens.isUsable(token))
-          dispatch(attempt, { client, token });
-        else failWith(result.error);
+        if (result.ok) dispatch(attempt, { client, access, token: result.value });
+        // The old token may still work.
+        else if (token !== null && tokens.isUsable(token) && (isLastAttempt || isSuitable(token, request)))
+          dispatch(attempt, { client, access, token });
+        else failWith(result.error.cause, result.error.isOutage ? TOKEN_OUTAGE_PREFIX : '');
       });
       resumed.catch(options.broken);
     }
   }
 
-  function dispatch(attempt: PendingAttempt, grant: { readonly client: OAuthClient; token: AccessToken } | null): void {
+  function dispatch(attempt: PendingAttempt, grant: Grant | null): void {
     const { request } = attempt;
     const acceptsRejected = grant?.token.isRejected || !isRejectionFinal(request);
     let isStale = false;
@@ -119,7 +141,7 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
     };
     const onOutcome = (outcome: CallbackOutcome): void => {
       if (isStale && outcome.kind === 'withheld') restart(attempt);
-      else settle(attempt, grant === null ? outcome : handleRejection(request, outcome, grant.client, grant.token));
+      else settle(attempt, grant === null ? outcome : handleResponse(request, outcome, grant));
     };
     sender.send(readToken === null ? request : { ...request, readToken }, mayBeWritten, onOutcome, attempt.waited);
   }
@@ -131,13 +153,16 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
   }
 
   /** Replaces the token after a 401. That status fails a run, so it becomes an error if a retry may succeed. */
-  function handleRejection(
+  function handleResponse(
     request: OutgoingRequest,
     outcome: CallbackOutcome,
-    client: OAuthClient,
-    token: AccessToken,
+    { client, access, token }: Grant,
   ): CallbackOutcome {
-    if (outcome.kind !== 'response' || outcome.status !== 401) return outcome;
+    if (outcome.kind !== 'response') return outcome;
+    const { status } = outcome;
+    if (status !== 401 && isSuccessResponse(outcome)) access.recordSuccess(token);
+    else if (status === 401 || status === 403) access.recordRefusal(status, token, clock.monotonicMs());
+    if (status !== 401 || !access.suggestsRevocation(token)) return outcome;
     const isReplaced = tokens.replace(client, token);
     const isAllowed = outcome.verdict === 'status_allowed';
     if (!isReplaced || isAllowed || request.atMostOnce || isRetryAfterRejection(request)) return outcome;
@@ -188,6 +213,7 @@ function wrapSender(sender: Sender, credentials: CredentialStore, options: Sende
     },
     async close(graceMs) {
       isClosing = true;
+      tokens.close();
       for (const key of pending.keys()) stop(key, 'closed');
       await Promise.all([sender.close(graceMs), tokenSender.close(0)]);
     },

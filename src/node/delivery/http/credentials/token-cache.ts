@@ -1,8 +1,10 @@
-import type { Clock } from '../../../../lib/base/clock.ts';
-import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { type Clock, sleep } from '../../../../lib/base/clock.ts';
+import { ok, type Result } from '../../../../lib/base/result.ts';
 import { DAY_MS } from '../../../../lib/base/time-units.ts';
+import { TOKEN_FAILURE_TTL_MS } from '../../../../tasks/retries/token-outage.ts';
 import type { OAuthClient } from './callback-credentials.ts';
-import type { IssuedToken } from './token-request.ts';
+import { RouteAccess } from './route-access.ts';
+import type { IssuedToken, TokenFailure } from './token-request.ts';
 
 /** Fractions of a token's lifetime. */
 const RENEW_AFTER = 0.75;
@@ -10,35 +12,42 @@ const USABLE_UNTIL = 0.9;
 /** A token is used for this long whatever its `expires_in`, so that a herd still needs only one request. */
 const USABLE_MS_MIN = 1_000;
 const LIFETIME_MS_MAX = DAY_MS;
-const FAILURE_TTL_MS = 5_000;
+/** `expires_in` is rounded to seconds, in either direction. */
+const ROUNDING_MS = 1_000;
 /** A target that rejects a younger token would reject its replacement too. */
 const REPLACEABLE_AFTER_MS = 10_000;
 /** The tokens per client that are redacted. A target can echo one that has been replaced, but is still valid. */
 const RECENT_TOKENS_MAX = 3;
+/** Per client. The oldest route is forgotten, and counts as new when it is next used. */
+const ROUTES_MAX = 1_000;
 
 /** All times are by the monotonic clock. */
 export interface AccessToken {
   readonly value: string;
   readonly receivedAtMs: number;
+  /** Earlier than `receivedAtMs` if the provider has repeated the token. */
+  readonly knownSinceMs: number;
   readonly renewAtMs: number;
   readonly usableUntilMs: number;
   /** Set after a 401. The token stays usable until it is replaced, because the cause may lie in a single task. */
   isRejected: boolean;
 }
 
-type TokenResult = Result<AccessToken, string>;
-type TokenRequester = (client: OAuthClient) => Promise<Result<IssuedToken, string>>;
+type TokenResult = Result<AccessToken, TokenFailure>;
+type TokenRequester = (client: OAuthClient) => Promise<Result<IssuedToken, TokenFailure>>;
 
 /** Caches one access token per client, and makes one request for it at a time. A changed client starts afresh. */
 export class TokenCache {
-  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #clock: Clock;
   readonly #request: TokenRequester;
   readonly #tokens = new WeakMap<OAuthClient, AccessToken>();
   /** The requests that are in flight or have failed. */
   readonly #renewals = new WeakMap<OAuthClient, { readonly result: Promise<TokenResult>; readonly untilMs: number }>();
   readonly #recent = new Map<string, readonly string[]>();
+  readonly #routes = new WeakMap<OAuthClient, Map<string, RouteAccess>>();
+  readonly #closing = new AbortController();
 
-  constructor(clock: Pick<Clock, 'monotonicMs'>, request: TokenRequester) {
+  constructor(clock: Clock, request: TokenRequester) {
     this.#clock = clock;
     this.#request = request;
   }
@@ -59,20 +68,29 @@ export class TokenCache {
   renew(client: OAuthClient): Promise<TokenResult> {
     const renewal = this.#renewals.get(client);
     if (renewal !== undefined && this.#clock.monotonicMs() < renewal.untilMs) return renewal.result;
-    const requestedAtMs = this.#clock.monotonicMs();
-    const result: Promise<TokenResult> = this.#request(client).then((issued) => {
+    const result: Promise<TokenResult> = this.#obtain(client).then((token) => {
       this.#renewals.delete(client);
-      if (issued.ok) return ok(this.#store(client, issued.value, requestedAtMs));
-      this.#renewals.set(client, { result, untilMs: this.#clock.monotonicMs() + FAILURE_TTL_MS });
-      return refused(issued.error);
+      if (token.ok) return token;
+      this.#renewals.set(client, { result, untilMs: this.#clock.monotonicMs() + TOKEN_FAILURE_TTL_MS });
+      return token;
     });
     this.#renewals.set(client, { result, untilMs: Number.POSITIVE_INFINITY });
     return result;
   }
 
+  /** Like `renew`, but asks again after an outage, which may have ended since the shared request began. */
+  async renewWithRetry(client: OAuthClient): Promise<TokenResult> {
+    const before = this.#tokens.get(client);
+    const result = await this.renew(client);
+    if (result.ok || !result.error.isOutage) return result;
+    await this.#sleep(TOKEN_FAILURE_TTL_MS + ROUNDING_MS);
+    const token = this.#tokens.get(client);
+    return token !== undefined && token !== before && this.isUsable(token) ? ok(token) : this.renew(client);
+  }
+
   /** Replaces a token that a target has rejected. Returns false if it is too new for that to help. */
   replace(client: OAuthClient, token: AccessToken): boolean {
-    if (this.#clock.monotonicMs() - token.receivedAtMs <= REPLACEABLE_AFTER_MS) return false;
+    if (this.#clock.monotonicMs() - token.knownSinceMs <= REPLACEABLE_AFTER_MS) return false;
     token.isRejected = true;
     if (this.#tokens.get(client) === token) void this.renew(client);
     return true;
@@ -82,13 +100,46 @@ export class TokenCache {
     return this.#recent.get(name) ?? [];
   }
 
+  accessOf(client: OAuthClient, route: string): RouteAccess {
+    const routes = this.#routes.get(client) ?? new Map<string, RouteAccess>();
+    const access = routes.get(route) ?? new RouteAccess();
+    this.#routes.set(client, routes.set(route, access));
+    const [oldest] = routes.size > ROUTES_MAX ? routes.keys() : [];
+    if (oldest !== undefined) routes.delete(oldest);
+    return access;
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    if (!this.#closing.signal.aborted) await sleep(this.#clock, ms, this.#closing.signal);
+  }
+
+  /** Some providers repeat a token until it expires. If that is imminent, this waits for it and asks once more. */
+  async #obtain(client: OAuthClient, hasWaited = false): Promise<TokenResult> {
+    const requestedAtMs = this.#clock.monotonicMs();
+    const issued = await this.#request(client);
+    if (!issued.ok) return issued;
+    const { lifetimeMs } = issued.value;
+    const leftMs = requestedAtMs + lifetimeMs - ROUNDING_MS - this.#clock.monotonicMs();
+    if (hasWaited || leftMs > USABLE_MS_MIN) return ok(this.#store(client, issued.value, requestedAtMs));
+    await this.#sleep(Math.max(0, lifetimeMs) + ROUNDING_MS);
+    return this.#obtain(client, true);
+  }
+
   #store(client: OAuthClient, { value, lifetimeMs }: IssuedToken, requestedAtMs: number): AccessToken {
     const receivedAtMs = this.#clock.monotonicMs();
+    const cappedMs = Math.min(lifetimeMs, LIFETIME_MS_MAX);
     const timeAt = (fraction: number): number =>
-      Math.max(requestedAtMs + fraction * Math.min(lifetimeMs, LIFETIME_MS_MAX), receivedAtMs + USABLE_MS_MIN);
+      Math.max(requestedAtMs + Math.min(fraction * cappedMs, cappedMs - ROUNDING_MS), receivedAtMs + USABLE_MS_MIN);
+    const previous = this.#tokens.get(client);
     const token = {
       value,
       receivedAtMs,
+      // A token that is repeated after a 401 counts as new, or every further 401 would cause a request.
+      knownSinceMs: previous?.value === value && !previous.isRejected ? previous.knownSinceMs : receivedAtMs,
       renewAtMs: timeAt(RENEW_AFTER),
       usableUntilMs: timeAt(USABLE_UNTIL),
       isRejected: false,

@@ -3,6 +3,8 @@ import { isRecord } from '../../../../lib/base/is-record.ts';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
 import { redactResult } from '../../../../tasks/callbacks/redact-secrets.ts';
+import { isTargetFailure } from '../../../../tasks/retries/outage.ts';
+import { isRetryable } from '../../../../tasks/runs/outcome.ts';
 import type { CallbackOutcome } from '../callback.ts';
 import { SENDER_LIMITS } from '../limits.ts';
 import { createProbeRequest } from '../probe-request.ts';
@@ -10,38 +12,65 @@ import { truncateToBytes } from '../responses/response.ts';
 import type { OutgoingRequest, Sender } from '../sender.ts';
 import type { OAuthClient } from './callback-credentials.ts';
 
-const TOKEN_REQUEST_TIMEOUT_MS = 5_000;
+const TOKEN_REQUEST_TIMEOUT_MS = 20_000;
 const TOKEN_CHARS_MAX = 8_192;
-const QUOTED_ERROR_BYTES_MAX = 200;
+const QUOTED_ERROR_BYTES_MAX = 300;
 /** `expires_in` is optional (RFC 6749 §5.1). */
 const DEFAULT_LIFETIME_SECONDS = 300;
+/** These types need a proof of possession with each request, as in RFC 9449. For others, the task names the scheme. */
+const PROOF_TOKEN_TYPE = /^(?:dpop|pop|mac)$/i;
+/** The errors of RFC 6749 §5.2. Waiting does not help, whatever their status. */
+const CLIENT_ERROR = /^(?:invalid_(?:client|grant|scope)|unauthorized_client|unsupported_grant_type)$/;
 
 export interface IssuedToken {
   readonly value: string;
   readonly lifetimeMs: number;
 }
 
+export interface TokenFailure {
+  readonly cause: string;
+  /** The endpoint is down or overloaded. */
+  readonly isOutage: boolean;
+}
+
 /** Requests an access token with the client credentials grant (RFC 6749 §4.4). An error contains no secret (I11). */
-export async function requestToken(sender: Sender, client: OAuthClient): Promise<Result<IssuedToken, string>> {
+export async function requestToken(
+  sender: Sender,
+  client: OAuthClient,
+  recentTokens: readonly string[],
+): Promise<Result<IssuedToken, TokenFailure>> {
+  const fail = (cause: string, isOutage = false) => refused({ cause, isOutage });
   const chunks: Buffer[] = [];
   // The bytes are copied, because undici reuses their memory.
   const request = { ...buildTokenRequest(client), onData: (chunk: Buffer) => chunks.push(Buffer.from(chunk)) };
   const outcome = await new Promise<CallbackOutcome>((resolve) => sender.send(request, () => true, resolve));
-  if (outcome.kind === 'error') return refused(`the token request failed (${outcome.error}): ${outcome.detail}`);
-  if (outcome.kind !== 'response') return refused('too many token requests are in flight');
+  if (outcome.kind === 'error')
+    return fail(`the token request failed (${outcome.error}): ${outcome.detail}`, isTargetFailure(outcome));
+  if (outcome.kind !== 'response') return fail('too many token requests are in flight', true);
   const bytes = Buffer.concat(chunks);
-  const body = tryParseJson(new TextDecoder().decode(bytes));
+  const text = new TextDecoder().decode(bytes);
+  const body = tryParseJson(text);
   const responded = `the token endpoint responded with status ${outcome.status}`;
-  if (isRecord(body) && typeof body.error === 'string' && body.error !== '') {
-    const exposed = new Map([[client.name, [client.clientSecret, encodeBasicCredentials(client)]]]);
-    const error = redactResult(body.error, exposed).toWellFormed();
-    return refused(`${responded}: ${truncateToBytes(error, QUOTED_ERROR_BYTES_MAX)}`);
+  const readField = (name: string): string => (isRecord(body) && typeof body[name] === 'string' ? body[name] : '');
+  const error = readField('error');
+  if (error !== '' || outcome.status >= 300) {
+    const exposed = new Map([
+      [client.name, [client.clientSecret, encodeBasicCredentials(client), readField('access_token'), ...recentTokens]],
+    ]);
+    const [description = ''] = redactResult(readField('error_description'), exposed).trim().split('\n', 1);
+    const parts = [responded, redactResult(error || text, exposed), description].map(toQuotedLine);
+    const isOutage = error === 'temporarily_unavailable' || (isRetryable(outcome.status) && !CLIENT_ERROR.test(error));
+    return fail(parts.filter((part) => part !== '').join(': '), isOutage);
   }
-  if (outcome.status >= 300) return refused(responded);
   if (bytes.length > SENDER_LIMITS.responseBytesMax)
-    return refused(`${responded}, but with more than ${SENDER_LIMITS.responseBytesMax} bytes`);
+    return fail(`${responded}, but with more than ${SENDER_LIMITS.responseBytesMax} bytes`);
   const token = parseTokenResponse(body);
-  return token.ok ? token : refused(`${responded}, but ${token.error}`);
+  return token.ok ? token : fail(`${responded}, but ${token.error}`);
+}
+
+function toQuotedLine(text: string): string {
+  const line = text.replace(/[\s\p{Cc}]+/gu, ' ').trim();
+  return truncateToBytes(line.toWellFormed(), QUOTED_ERROR_BYTES_MAX);
 }
 
 /** Both halves are form-encoded first (RFC 6749 §2.3.1). */
@@ -75,8 +104,8 @@ function parseTokenResponse(body: unknown): Result<IssuedToken, string> {
   if (typeof value !== 'string' || value === '') return refused('access_token is missing');
   if (value.length > TOKEN_CHARS_MAX) return refused(`access_token has more than ${TOKEN_CHARS_MAX} characters`);
   if (!/^[!-~]+$/.test(value)) return refused('access_token has characters other than visible ASCII');
-  const type = body.token_type ?? 'bearer';
-  if (typeof type !== 'string' || type.toLowerCase() !== 'bearer') return refused('token_type is not Bearer');
+  const type = body.token_type;
+  if (typeof type === 'string' && PROOF_TOKEN_TYPE.test(type)) return refused(`token_type is ${type}, not Bearer`);
   const given = body.expires_in ?? DEFAULT_LIFETIME_SECONDS;
   const seconds = typeof given === 'string' && /^\d+(?:\.\d+)?$/.test(given) ? Number(given) : given;
   if (typeof seconds !== 'number') return refused('expires_in is not a number of seconds');

@@ -117,8 +117,7 @@ test('a token is renewed in the background after 75% of its lifetime', async (t)
 for (const [expiresIn, usableMs] of [
   ['20', 18_000],
   [undefined, 270_000],
-  [0, 1_000],
-  [-5, 1_000],
+  [5, 4_000],
   [1e308, 77_760_000],
 ] as const)
   test(`a token with expires_in ${expiresIn} is used for ${usableMs} ms`, async (t) => {
@@ -132,12 +131,86 @@ for (const [expiresIn, usableMs] of [
     assert.equal(await run(), 'token_unavailable');
   });
 
+for (const expiresIn of [0, -5])
+  test(`a token with expires_in ${expiresIn} is requested once more, and then used for a second`, async (t) => {
+    const { run, clock, replies, counts } = await setUp(t);
+    const timers = t.mock.method(clock, 'setTimer');
+    replies.login = issue({ expires_in: expiresIn, token_type: 'BearerToken' });
+    const outcome = run();
+    await until('the wait starts', () => counts.login === 1 && timers.mock.calls.at(-1)?.arguments[0] === 1_000);
+    clock.pass(1_000);
+    assert.deepEqual([await outcome, counts.login], [200, 2]);
+    replies.login = respond(500);
+    clock.pass(999);
+    assert.equal(await run(), 200);
+    clock.pass(1);
+    assert.equal(await run(), 'token_unavailable');
+  });
+
+test('a repeated token is as old as its first receipt, until it is rejected', async (t) => {
+  const { run, clock, replies, counts } = await setUp(t);
+  replies.login = issue({ access_token: 'repeated' });
+  await run();
+  clock.pass(95_000);
+  replies.target = respond(401);
+  assert.deepEqual(
+    [await run(), await run({ atMostOnce: true }), await run(), counts.login],
+    ['token_rejected', 401, 401, 3],
+  );
+});
+
+for (const [status, others] of [
+  [401, 401],
+  [403, 403],
+  [403, 200],
+] as const)
+  test(`renewals back off on a route that responds with ${status}, and with ${others} to other tasks`, async (t) => {
+    const { run, clock, replies, counts } = await setUp(t);
+    replies.login = issue({ expires_in: 86_400 });
+    const requestedAtMinutes: number[] = [];
+    for (let minute = 0; minute < 60; minute += 1) {
+      for (const expected of [status, others]) {
+        replies.target = respond(expected);
+        assert.equal(await run(), expected);
+      }
+      while (requestedAtMinutes.length < counts.login) requestedAtMinutes.push(minute);
+      clock.pass(60_000);
+    }
+    assert.deepEqual(requestedAtMinutes, [0, 1, 3, 7, 15, 30, 45]);
+    replies.target = respond(200);
+    await run();
+    clock.pass(3_600_000);
+    assert.deepEqual([await run(), counts.login], [200, 8]);
+  });
+
+test('routes share a renewal after a 403, and keep the token if it fails', async (t) => {
+  const { run, clock, replies, counts, target } = await setUp(t);
+  replies.login = issue({ expires_in: 86_400 });
+  replies.target = respond(403);
+  for (const path of 'abcdefabcdef') {
+    await run({ url: new URL(path, target.url).href });
+    clock.pass(10_000);
+  }
+  assert.equal(counts.login, 2);
+  replies.login = respond(503);
+  clock.pass(900_000);
+  assert.deepEqual([await run({ url: new URL('a', target.url).href }), counts.login], [403, 3]);
+});
+
 test('a failed token request names its cause, and is remembered for five seconds', async (t) => {
   const { send, run, clock, replies, counts, target } = await setUp(t);
   const cases: readonly (readonly [Reply, RegExp])[] = [
     [
       respond(401, JSON.stringify({ error: `invalid_client ${encodeURIComponent(CLIENT_SECRET)}` })),
       /401: invalid_client \$\{secret:billing\}$/,
+    ],
+    [
+      respond(500, JSON.stringify({ error: 'invalid_client', error_description: `${CLIENT_SECRET} expired\r\nTrace` })),
+      /^OAuth .*500: invalid_client: \$\{secret:billing\} expired$/,
+    ],
+    [
+      respond(429, `Slow\ndown, ${CLIENT_SECRET}`),
+      /^The token endpoint is unavailable\. .*429: Slow down, \$\{secret:billing\}$/,
     ],
     [respond(307, '', { location: target.url }), /status 307$/],
     [respond(200, 'access_token=issued'), /not a JSON object$/],
@@ -161,13 +234,13 @@ test('a failed token request names its cause, and is remembered for five seconds
   assert.deepEqual(counts, { login: cases.length, target: 0 });
 });
 
-test('attempts that wait for a hanging token endpoint hold no slot, and fail after five seconds', async (t) => {
+test('attempts that wait for a hanging token endpoint hold no slot, and fail after 20 seconds', async (t) => {
   const { run, clock, replies, counts } = await setUp(t, {}, 1);
   replies.login = hang;
   const waiting = run();
   await until('the token request arrives', () => counts.login === 1);
   assert.equal(await run({ url: (await startHttpTarget(t)).url, headers: {} }), 200);
-  clock.pass(5_000);
+  clock.pass(20_000);
   assert.equal(await waiting, 'token_unavailable');
 });
 
@@ -187,8 +260,9 @@ for (const change of ['expires', 'is withdrawn'])
     if (change === 'expires') assert.equal(lastToken(), 'Bearer issued-2-value');
   });
 
-test('a 401 replaces a token that is over ten seconds old, and allows one retry', async (t) => {
+test('a 401 on a route that has worked replaces a token that is over ten seconds old, and allows one retry', async (t) => {
   const { run, clock, replies, counts, lastToken } = await setUp(t);
+  await run();
   replies.target = respond(401);
   assert.deepEqual([await run(), await run(), counts.login], [401, 401, 1]);
   for (const [changes, expected] of [
@@ -229,12 +303,16 @@ test('a task that gets a 401 leaves the token to other tasks while the token end
   assert.equal(await run(), 200);
   await until('the renewal arrives', () => counts.login === 2);
   assert.equal(counts.target, 3);
-  clock.pass(5_000);
+  clock.pass(20_000);
   assert.deepEqual(await waiting, ['token_unavailable', 200]);
 });
 
 test('a slow name lookup does not count toward the timeout of a token request', async (t) => {
-  const { run, clock, current, client, login, lookups } = await setUp(t);
+  const { run, clock, current, client, login, lookups, replies } = await setUp(t);
+  replies.login = (response, nth) => {
+    clock.pass(19_000);
+    issue()(response, nth);
+  };
   current.oauth2.set('billing', { ...client, tokenUrl: `http://login.example:${login.port}` });
   const outcome = run();
   await until('the lookup starts', () => lookups.length === 1);
