@@ -1,4 +1,6 @@
-import type { AccessToken } from './token-cache.ts';
+interface ReceivedToken {
+  readonly receivedAtMs: number;
+}
 
 /** Providers charge for tokens, so the wait for a renewal doubles while a route keeps refusing them. */
 const RENEWAL_WAIT_MS_MIN = 60_000;
@@ -8,27 +10,27 @@ const RENEWAL_WAIT_MS_MAX = 900_000;
 export class RouteAccess {
   #hasWorked = false;
   #isRefusing = false;
-  #firstUnauthorized: AccessToken | null = null;
+  #firstUnauthorized: ReceivedToken | null = null;
   #waitStartedAtMs = Number.NEGATIVE_INFINITY;
   #waitMs = 0;
 
   /** A new token may have a role that this one lacks. The condition on its age lets routes share a renewal. */
-  needsNewToken(token: AccessToken, nowMs: number): boolean {
+  needsNewToken(token: ReceivedToken, nowMs: number): boolean {
     return this.#isRefusing && nowMs >= Math.max(this.#waitStartedAtMs, token.receivedAtMs) + this.#waitMs;
   }
 
   /** Whether a 401 suggests a revoked token, rather than a route that accepts none. */
-  suggestsRevocation(token: AccessToken): boolean {
+  suggestsRevocation(token: ReceivedToken): boolean {
     return this.#hasWorked || token === this.#firstUnauthorized;
   }
 
-  recordSuccess(token: AccessToken): void {
+  recordSuccess(token: ReceivedToken): void {
     this.#hasWorked = true;
     // A success with the refused token may belong to another task, which needs fewer roles.
     if (token.receivedAtMs > this.#waitStartedAtMs) this.#isRefusing = false;
   }
 
-  recordRefusal(status: 401 | 403, token: AccessToken, nowMs: number): void {
+  recordRefusal(status: 401 | 403, token: ReceivedToken, nowMs: number): void {
     if (status === 401) this.#firstUnauthorized ??= token;
     if (status === 401 && this.#hasWorked) return;
     const waitedMs = nowMs - this.#waitStartedAtMs;
