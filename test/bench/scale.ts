@@ -4,6 +4,7 @@ import { measure as awaitedResults } from './scale/scenarios/awaited-results.ts'
 import { measure as busySlots } from './scale/scenarios/busy-slots.ts';
 import { measure as failingRestart } from './scale/scenarios/failing-restart.ts';
 import { measure as groupLimits } from './scale/scenarios/group-limits.ts';
+import { measure as largeResponses } from './scale/scenarios/large-responses.ts';
 import { measure as largeResults } from './scale/scenarios/large-results.ts';
 import { measure as leaderChange } from './scale/scenarios/leader-change.ts';
 import { measure as openPolls } from './scale/scenarios/open-polls.ts';
@@ -18,6 +19,7 @@ const SCENARIOS = new Map<string, ScaleScenario>([
   ['busy-slots', busySlots],
   ['failing-restart', failingRestart],
   ['group-limits', groupLimits],
+  ['large-responses', largeResponses],
   ['large-results', largeResults],
   ['leader-change', leaderChange],
   ['open-polls', openPolls],

@@ -16,6 +16,8 @@ const stall = (response: ServerResponse): unknown => response.write(LARGE.slice(
 /** A stalled response holds the whole budget for a minute. */
 async function exhaustBudget(t: TestContext, respond: (response: ServerResponse) => unknown) {
   const clock = createSteppedClock(0);
+  // After a failure, the grace period of the closing sender must end.
+  t.after(() => void setImmediate(() => clock.pass(0)));
   const sender = createTestSender(t, { clock, limits: { bufferedBodiesMax: 1 } });
   const target = await startHttpTarget(t, ({ url }, response) => {
     if (url === '/small') response.end('{"code":0}');
