@@ -144,7 +144,7 @@ test('notifications through the command line', async (t) => {
     for (const [key, name, escaped, header] of [
       ['b', '<!channel>', '&lt;!channel&gt;', 'User-Agent: shop/2 (billing)'],
       ['c', 'R&D @here', 'R&amp;D @\u200bhere', 'user-agent: Mozilla/5.0'],
-      ['d', '<https://a.example|log>', '&lt;https://a.example|log&gt;', 'USER-AGENT: curl/8'],
+      ['d', '<https://a.example|log>', '&lt;https:\u200b//a.example|log&gt;', 'USER-AGENT: curl/8'],
     ] as const) {
       const onFailure = JSON.stringify({ url: `${base}/chat/${key}`, format: 'chat' });
       await create(key, '--name', name, '--header', header, '--on-failure', onFailure);

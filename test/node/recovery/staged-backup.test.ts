@@ -8,6 +8,7 @@ import { openStores } from '../../../src/node/startup/open-stores.ts';
 import type { NodeId } from '../../../src/raft/types.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/projection-directory.ts';
+import { fakeStatfs } from '../../support/fake-statfs.ts';
 import { collectFailures } from '../../support/ignored-events.ts';
 
 test('a staged backup counts as temporary space until it is closed', async (t) => {
@@ -20,10 +21,13 @@ test('a staged backup counts as temporary space until it is closed', async (t) =
     directory.close();
     removeDirectory(dataDirectory);
   });
+  // A disk with ample space is not measured in detail.
+  fakeStatfs(t, () => ({ bsize: 1e6, frsize: 1e6, bavail: 500 }));
   const unlinkedFiles = new Set<FileHandle>();
   async function measure(): Promise<number | undefined> {
-    const sample = createDiskSampler(dataDirectory, stores.projection, unlinkedFiles);
+    const { sample, close } = createDiskSampler(dataDirectory, stores.projection, unlinkedFiles, stores.clock);
     while (sample() === null) await nextTurn();
+    await close();
     return sample()?.usage?.temporaryBytes;
   }
   const backup = await createBackupStager(stores, unlinkedFiles)();
