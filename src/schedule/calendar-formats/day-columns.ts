@@ -85,9 +85,22 @@ export function findColumns(headings: readonly string[], rows: readonly string[]
   return known ?? named ?? candidates.at(-1) ?? { separator, names: [], range: null, flags: [] };
 }
 
+const toWords = (name: string): string => normalizeLabel(name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}]/gu, ' '));
+
+function findFlagKind(words: string): (typeof FLAG_NAMES)[number][0] | undefined {
+  const stem = words.replaceAll(' ', '').replace(/^(?:is|是否)|(?:flag|ind|yn|フラグ)$/g, '');
+  return FLAG_NAMES.find(([, pattern]) => pattern.test(stem))?.[0];
+}
+
+export function isKnownColumn(name: string): boolean {
+  const words = toWords(truncateForMessage(name));
+  const isNamed = [START, END, DATE_NAME, ...NAME_COLUMNS].some((pattern) => pattern.test(words));
+  return isNamed || DURATION_NAME.test(name) || findFlagKind(words) !== undefined;
+}
+
 function parseHeading(heading: string, separator: string, table: readonly (readonly string[])[]): Columns {
   const names = splitRow(heading, separator).map((cell) => truncateForMessage(unquote(cell)));
-  const words = names.map((name) => normalizeLabel(name.replace(/(?<=[a-z])(?=[A-Z])|[^\p{L}]/gu, ' ')));
+  const words = names.map(toWords);
   const findDates = (pattern: RegExp): number =>
     words.findIndex(
       (name, index) =>
@@ -96,8 +109,7 @@ function parseHeading(heading: string, separator: string, table: readonly (reado
   const [start = -1] = [START, DATE_NAME].map(findDates).filter((index) => index >= 0);
   const end = findDates(END);
   const flags = words.flatMap((name, index) => {
-    const stem = name.replaceAll(' ', '').replace(/^(?:is|是否)|(?:flag|ind|yn|フラグ)$/g, '');
-    const [kind] = FLAG_NAMES.find(([, pattern]) => pattern.test(stem)) ?? [];
+    const kind = findFlagKind(name);
     if (kind === undefined) return [];
     // A column that is only called "Holiday" usually contains names.
     return name.startsWith('is ') || table.some((cells) => parseFlag(cells[index]) !== null) ? [{ index, kind }] : [];

@@ -34,17 +34,20 @@ const NAME =
 /** A number that a unit, an event or a month of the Persian, Islamic or Hebrew calendar follows is no end of a range. */
 const NUMBERED_NAME =
   /^\d+(?:[ -](?:days|weeks|tết|hours?|years?(?![ -]end)|farvardin|khordad|bahman|esfand|muharram|safar|rajab|shawwal|tishrei|shevat|adar|av)|·\d\d?(?= ?\p{sc=Hangul}{1,5}절)\p{L}{0,6}|(?:st|nd|rd|th) (?:night|birthday|annual(?! (?:leave|holiday|vacation|break|clos|shut))))(?![\p{L}.])/iu;
-const CLOSURE = /clos|shut|leave|holiday|vacation|break|\boff\b|in[ck]l|geschlossen|ferien|urlaub|[休假]/i;
+const CLOSURE =
+  /clos|shut|leave|holiday|vacation|break|\boff\b|in[ck]l|geschlossen|ferien|urlaub|ruhe\b|schlie[ßs]|frei\b|pause|[休假]/i;
 const DURATION =
-  /(?<![\p{sc=Latin}\d/.第])(?<!\b0,)(?:(?:[2-9]|[1-9]\d|\d\.5(?<!0\.5)|two|three|four|five|six|seven|ten|zwei|drei)[ -]?(?:(?:working |business )?days?\b|tage|jours|d[ií]as|дн[яе]|天|日[間间]|連休|일간|일 ?동안)|(?:\d\d?|a|one|two|three|all|whole|eine|zwei)[ -]?(?:weeks?\b|months?\b|woche|semaine|semana|недел|週間|周(?!年))|[两三四五六七八九]天)/iu;
+  /(?<![\p{sc=Latin}\d/.第])(?<!\b0,)(?:(?:[2-9]|[1-9]\d|\d\.5(?<!0\.5)|two|three|four|five|six|seven|eight|nine|ten|eleven|twelve|[a-z]{3,5}teen|twenty|thirty|zwei|drei|vier|fünf)[ -]?(?:(?:working |business )?days?\b|tage|jours|d[ií]as|дн[яе]|天|日[間间]|連休|일간|일 ?동안)|(?:\d\d?|a|one|two|three|four|five|six|all|whole|eine|zwei)[ -]?(?:weeks?\b|months?\b|woche|semaine|semana|недел|週間|周(?!年))|fortnight\b|[两三四五六七八九]天)/iu;
 const OPEN_END =
   /^[ (]{0,2}(?:(?:to|and|und|et|au|hasta|по|до|[&+~〜→]|->|\.\.) [\p{L}\d]+|[~〜]|起|から|부터|ff\b)|\b(?:onwards?|(?:till|until|through|thru|bis) (?!noon|midday|mittag|lunch)(?:\p{L}+|\d\d?(?:st|nd|rd|th))|(?:and|plus) (?:the )?(?:next|following|days? after))/iu;
 const NUMBERS_BEFORE = new RegExp(String.raw`(?<![\d/.])(?:${DAY}(?:${ORDINAL}|\.)? ?[,;] ?){1,30}$`, 'i');
-const NUMBERS_AFTER = new RegExp(String.raw`^(?:, ?${DAY}${ORDINAL}?(?![/:.]\d|\p{L}|\. )){1,30}`, 'iu');
+const NUMBERS_AFTER = new RegExp(String.raw`^(?:[,;] ?${DAY}${ORDINAL}?(?![/:.]\d|\p{L}|\. )){1,30}`, 'iu');
 /** How many days after its original day a holiday is observed. */
 const DELAYS_DAYS = [1, 2, 3, 4, 5, 6];
 /** A list that falls by this much continues in the next month, as in `30, 31, 1 June`. */
 const NEXT_MONTH_STEP_DAYS = -24;
+/** The next day of a list can follow a weekend. */
+const NEAR_STEP_DAYS = 3;
 /** Text further from the dates is a description. */
 const CHECKED_CHARS_MAX = 1_000;
 
@@ -73,6 +76,13 @@ function repeatsDate(text: string, date: string): boolean {
 const isDaysBefore = (text: string, date: string, distances: readonly number[]): boolean =>
   distances.some((days) => repeatsDate(text, formatEpochDay(Date.parse(date) / DAY_MS - days)));
 
+function isTimeOfDay(text: string, following: string): boolean {
+  const hour = Number.parseInt(text.split('-').at(-1) ?? '', 10);
+  return (
+    !/\p{L}/u.test(text) && (/^ ?[ap]m\b/i.test(following) ? hour <= 12 : /^ ?uhr\b/i.test(following) && hour <= 24)
+  );
+}
+
 function classifyCandidate(match: RegExpExecArray, side: Side, line: LineRemainder): Meaning {
   const { 0: text, index, input, groups: { date, pair, ordinal } = {} } = match;
   const preceding = input.slice(Math.max(0, index - LINK_CHARS_MAX), index);
@@ -87,7 +97,8 @@ function classifyCandidate(match: RegExpExecArray, side: Side, line: LineRemaind
   // A holiday on a Saturday is observed a day early.
   const isObservedEarly = (): boolean =>
     /^[ (]{1,2}(?:observ|holiday|day\b|in lieu)/i.test(following) && isDaysBefore(text, last, [-1]);
-  if (/^ ?(?:[ap]m|uhr)\b/i.test(following) && !/\p{L}/u.test(text)) return 'label';
+  // Before a noun, `am` can be the German preposition.
+  if (isTimeOfDay(text, following)) return isLinked && /^ am \p{Lu}\p{Ll}/u.test(following) ? 'unclear' : 'label';
   if (!isLinked) {
     // As in `2027-12-24 Christmas (24-26 Dec)`.
     if (pair !== undefined && line.dates.length === 1 && text.startsWith(`${lastDay}-`)) return 'unclear';
@@ -99,7 +110,9 @@ function classifyCandidate(match: RegExpExecArray, side: Side, line: LineRemaind
     // The date that was read is itself part of a remark in parentheses.
     if (/[(（][^)）]*$/.test(line.before.slice(-LINK_CHARS_MAX))) return 'unclear';
     if (isName || REMARK.test(input) || /\bfor $/i.test(preceding)) return 'label';
-    const isListed = /^[\s"',;|\d]*$/.test(gap) || ENDS_WITH_LINK.test(preceding);
+    // As in `24 Dec 2027 Christmas, 27 Dec Boxing Day`.
+    const isNextEntry = side === 'after' && /^ [^,;|\t]+, $/.test(gap) && /\p{L}/u.test(text);
+    const isListed = isNextEntry || /^[\s"',;|\d]*$/.test(gap) || ENDS_WITH_LINK.test(preceding);
     // A half day, unless its position also makes it 2 January or 1 February.
     if (text === '1/2') return isListed ? 'unclear' : 'label';
     return line.allowsDatesInLabels || !isListed || isOriginalDay() || isObservedEarly() ? 'unclear' : 'day';
@@ -133,11 +146,18 @@ function classifyNumbers({ 0: text, index, input }: RegExpExecArray, side: Side,
   const days = side === 'before' ? [...numbers, own] : [own, ...numbers];
   const steps = days.slice(1).map((day, at) => day - (days[at] ?? 0));
   const label = input.slice(0, index);
-  if (!line.allowsDatesInLabels && /(?:\D:|\b(?:closed|off|on|am|geschlossen)) ?$/i.test(label)) return 'day';
+  if (!line.allowsDatesInLabels && /(?:\D:|\b(?:closed|off|on|am|geschlossen)) ?$/i.test(label)) {
+    // As in `ID: 7, 24 Dec 2027`.
+    const isDistant =
+      numbers.length === 1 && steps.some((step) => step > NEXT_MONTH_STEP_DAYS && (step < 1 || step > NEAR_STEP_DAYS));
+    return isDistant && /: ?$/.test(label) && !CLOSURE.test(label) ? 'unclear' : 'day';
+  }
   if (steps.some((step) => step <= 0 && step > NEXT_MONTH_STEP_DAYS)) return 'label';
   const isSentence = text.includes(', ') || /\p{L} $/u.test(label);
   const isConsecutive = numbers.length > 1 && steps.every((step) => step === 1);
-  if (!isSentence) return isConsecutive ? 'unclear' : 'label';
+  // The cells of a table have one separator, and usually no space after it.
+  const isUnlikeCells = text.includes(',') ? /[ ;|\t(]$/.test(label) : numbers.length > 1 && text.includes('; ');
+  if (!isSentence) return isConsecutive || isUnlikeCells ? 'unclear' : 'label';
   if (side === 'after') return isConsecutive ? 'day' : 'unclear';
   return numbers.length > 1 && label !== '' && !line.allowsDatesInLabels ? 'day' : 'unclear';
 }
@@ -168,7 +188,7 @@ export function checkRemainder(line: LineRemainder, location: string): CalendarR
 }
 
 const ADVICE = 'write a range as 2027-12-24/2027-12-31, and begin a comment with #';
-const quote = (text: string): string => `"${truncateForMessage(text.replace(/^[ ,(]+|, ?$/g, ''))}"`;
+const quote = (text: string): string => `"${truncateForMessage(text.replace(/^[ ,;(]+|[,;] ?$/g, ''))}"`;
 
 /** Outlook ends an all-day event at midnight of the next day, while a database appends midnight to the last day. */
 export const describeMidnightEnd = (location: string): string =>

@@ -19,12 +19,23 @@ for (const [text, days] of [
   ['2038-02-02 - 29 Tết', '2038-02-02'],
   ['2038-09-28 至聖先師誕辰', '2038-09-28'],
   ['2038-05-04 - 5·4 청년절', '2038-05-04'],
+  ['2038-12-24 - 12 pm', '2038-12-24'],
+  ['2038-12-06 - 14 Uhr', '2038-12-06'],
+  ['[{"start":"2038-12-24","name":"Shutdown #2","end":"2038-12-31"}]', '2038-12-24/2038-12-31'],
+  ['[{"start":"2038-12-24","end":null,"allDay":true}]', '2038-12-24'],
   ['Eid Day 2, 5 May 2038', '2038-05-05'],
 ] as const)
   test(`${JSON.stringify(text)} is ${days}`, () => assert.equal(read(text).days, days));
 
 for (const text of [
   '24 Dec 2038 (5 days)',
+  '24 Dec 2038 (eight days)',
+  '24 Dec 2038 (fortnight)',
+  'Winter Week - 23,24 Dec 2038',
+  'Office;23,24 Dec 2038',
+  '2038-12-24; 25; 26',
+  'ID: 7, 24 Dec 2038',
+  '2038-12-24 - 2 am Standort Köln',
   '24 Dec 2038 for two weeks',
   '24 Dec 2038 to New Year',
   '2038年12月24日起放假7天',
@@ -79,6 +90,8 @@ test('a list or a shortened range is refused, also after a label', () => {
       assert.equal(parse(label + days).ok, false, label + days);
   for (const text of [
     'Closed: 3; 4; 5 May 2038',
+    'Closed: 7, 24 Dec 2038',
+    'Office: 4, 5 May 2038',
     'Closed: 4, 5 May 2038',
     'Closed: 3,4,5 May 2038',
     '24 Dec 2038 Christmas to 31 Dec',
@@ -97,7 +110,28 @@ test('a JSON list of objects is read like the rows of a CSV file', () => {
   assert.equal(read('["2038-01-01", {"date": "2038-05-01", "iso3": ["DEU"]}]').days, '2038-01-01,2038-05-01');
 });
 
+test('a # in a field is part of its text', () => {
+  assert.match(JSON.stringify(parse('[{"name":"Day #1","date":"2038-12-24"}]')), /"name":"Day #1"/);
+});
+
+test('only fields with a meaning widen a wide table, up to a limit', () => {
+  const withFields = (prefix: string): string => {
+    const extra = Object.fromEntries(Array.from({ length: 190 }, (_, index) => [prefix + index, 'text']));
+    return JSON.stringify([
+      { ...extra, when: '2038-01-01' },
+      { end: '2038-12-31', start: '2038-12-24' },
+    ]);
+  };
+  assert.equal(read(withFields('note')).days, '2038-01-01,2038-12-24/2038-12-31');
+  assert.match(JSON.stringify(parse(withFields('name'))), /too many different fields/);
+});
+
 for (const [text, message] of [
+  ['2038-12-24 - 31 am Standort Köln', /without a year/],
+  ['24 Dec 2038 - 31 Betriebsruhe', /without a year/],
+  ['24 Dec 2038 Christmas, 27 Dec Boxing Day', /without a year/],
+  ['[{"date":null,"name":"TBD","updated":"2038-01-05"}]', /has no date/],
+  ['[{"start":"2038-12-24","end":"2038-12-25","allDay":true}]', /may be exclusive/],
   ['[{\n"date": "2038-01-01"\n},\n{"date": "2038-02-30"}]', /^2038-02-30 in line 4 does not exist/],
   ['[{"name": "Eve"}, {"date": "2038-01-01"}]', /line 1 has no date/],
   ['[{"date": "2038-01-01", "is_holiday": true},\n{"date": "2038-01-06"}]', /line 2 has no "is_holiday"/],
