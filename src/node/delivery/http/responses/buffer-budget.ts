@@ -1,3 +1,6 @@
+/** A longer wait counts toward the timeout. Otherwise stalled hosts would hold their slots for one timeout per body. */
+export const PAUSE_MS_MAX = 600_000;
+
 interface OriginBodies {
   readonly admitted: Set<object>;
   /** In order of arrival, each with the function that resumes it. */

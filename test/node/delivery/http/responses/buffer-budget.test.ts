@@ -13,8 +13,8 @@ const createBody = (bytes: number): string => JSON.stringify({ code: 0, data: ra
 const LARGE = createBody(900_000);
 const stall = (response: ServerResponse): unknown => response.write(LARGE.slice(0, 20_000));
 
-/** A stalled response holds the whole budget for a minute. */
-async function exhaustBudget(t: TestContext, respond: (response: ServerResponse) => unknown) {
+/** A stalled response holds the whole budget until its timeout. */
+async function exhaustBudget(t: TestContext, respond: (response: ServerResponse) => unknown, timeoutMs = 60_000) {
   const clock = createSteppedClock(0);
   // After a failure, the grace period of the closing sender must end.
   t.after(() => void setImmediate(() => clock.pass(0)));
@@ -41,7 +41,7 @@ async function exhaustBudget(t: TestContext, respond: (response: ServerResponse)
     clock.pass(ms);
     assert.equal(await (await start('/small')).result, 'success');
   }
-  await start('/stall', { timeoutMs: 60_000 });
+  await start('/stall', { timeoutMs });
   return { sender, start, pass };
 }
 
@@ -77,6 +77,15 @@ test('a waiting body can be cancelled, and the next one then gets the rest of it
     await pass(1);
     assert.equal(await next.result, 'total_timeout');
   }
+});
+
+test('a wait of more than ten minutes counts toward the timeout', async (t) => {
+  const { start, pass } = await exhaustBudget(t, stall, 900_000);
+  const waiting = await start('/');
+  await pass(600_999);
+  assert.equal(waiting.isSettled, false);
+  await pass(1);
+  assert.equal(await waiting.result, 'total_timeout');
 });
 
 test('a complete response survives the close of its connection while it waits, in every framing', async (t) => {
