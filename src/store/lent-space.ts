@@ -1,5 +1,5 @@
 import { HOUR_MS } from '../lib/base/time-units.ts';
-import { DELETE_SHARE, type DiskStatus, judgeDisk } from './disk-rule.ts';
+import { assessDisk, DELETE_SHARE, type DiskStatus } from './disk-rule.ts';
 
 /**
  * If other files push a disk to the point of deleting history, the space that they took counts as lent for one to two
@@ -24,7 +24,7 @@ export function trackLentSpace(
   unfinishedTasks: number,
   nowMs: number,
 ): { readonly record: SpaceRecord; readonly lentBytes: number } {
-  const { spaceBytes, capacityBytes, loadBytes, fitsSnapshot } = judgeDisk(disk, { unfinishedTasks });
+  const { spaceBytes, capacityBytes, loadBytes, fitsSnapshot } = assessDisk(disk, { unfinishedTasks });
   const isEnough = loadBytes <= DELETE_SHARE * capacityBytes;
   const fresh = { periodStartMs: nowMs, bytes: spaceBytes, previousBytes: 0, loadBytes };
   // The rule leaves room for a snapshot. If that is missing at first sight, other files may have just taken it.

@@ -1,4 +1,4 @@
-import { computeExcessBytes, type DiskStatus, hasRoom, judgeDisk, RUN_BYTES } from '../../src/store/disk-rule.ts';
+import { assessDisk, computeExcessBytes, type DiskStatus, hasRoom, RUN_BYTES } from '../../src/store/disk-rule.ts';
 import { getCopyMarginBytes } from '../../src/store/disk-space.ts';
 import { type SpaceRecord, trackLentSpace } from '../../src/store/lent-space.ts';
 import { computeAutoLimitBytes } from '../../src/tasks/retention/size-limit.ts';
@@ -67,7 +67,7 @@ export class DiskModel {
     const { payloadBytes, isProtected } = this.#options;
     const finishedRowBytes = this.#rowBytes + RESULT_BYTES;
     const disk = this.#sample();
-    const verdict = judgeDisk(disk, {
+    const verdict = assessDisk(disk, {
       isAuto: true,
       unfinishedTasks: this.waitingTasks,
       burstBytes: 2 * sum(this.#recentlyAccepted),
@@ -103,7 +103,7 @@ export class DiskModel {
   #admit(disk: DiskStatus, offeredTasks: number): number {
     const hasRoomAfter = (tasks: number): boolean => {
       const burstBytes = 2 * (sum(this.#recentlyAccepted) + tasks * (this.#options.payloadBytes + RUN_BYTES));
-      return hasRoom(judgeDisk(disk, { isAuto: true, unfinishedTasks: this.waitingTasks + tasks, burstBytes }).grade);
+      return hasRoom(assessDisk(disk, { isAuto: true, unfinishedTasks: this.waitingTasks + tasks, burstBytes }).grade);
     };
     if (!this.isAccepting || offeredTasks === 0) return 0;
     if (hasRoomAfter(offeredTasks)) return offeredTasks;

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
-import { isBetterLeader, judgeDisk } from '../../src/store/disk-rule.ts';
+import { assessDisk, isBetterLeader } from '../../src/store/disk-rule.ts';
 import { createDisk } from '../support/disk-status.ts';
 import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 import { DiskModel } from './disk-model.ts';
 
-const gradeOf = (sizes: object, work = {}) => judgeDisk(createDisk(sizes), { unfinishedTasks: 0, ...work }).grade;
+const gradeOf = (sizes: object, work = {}) => assessDisk(createDisk(sizes), { unfinishedTasks: 0, ...work }).grade;
 
 randomizedTest('accepted work finishes with room for a snapshot, on disks from 300 MB to 100 GB', () => {
   for (const seed of seedsOfSuite(60, 1_000)) {
@@ -93,7 +93,7 @@ test('an empty node on a disk of 500 GB with 3 GB free is ok', () => {
 
 test('a member on 0.6.0 is never full, because its shortage may be recent', () => {
   const { lentBytes: _, ...released } = createDisk({ state: 300 });
-  assert.equal(judgeDisk(released, { unfinishedTasks: 0, isAuto: true }).grade, 'short');
+  assert.equal(assessDisk(released, { unfinishedTasks: 0, isAuto: true }).grade, 'short');
 });
 
 test('the copy of a backup does not move the leadership to an equal disk', () => {

@@ -23,7 +23,7 @@ function alertOf(request: object, response: object, onFailure: object = MAIL, ne
 const quote = (request: object, excerpt: string, next?: object): string =>
   /with 400: (.*)/.exec(alertOf(request, { excerpt }, MAIL, next).text)[1];
 
-const PLACES = [
+const REQUESTS = [
   (token: string) => ({ url: `${ORIGIN}/cron/${encodeURIComponent(token)}` }),
   (token: string) => ({ url: `${ORIGIN}/cron?lang=en&t=${encodeURIComponent(token)}` }),
   (token: string) => ({ url: `${ORIGIN}/cron?${encodeURIComponent(token)}` }),
@@ -43,12 +43,12 @@ const RESPONSES = [{}, { status: 200, verdict: 'mismatch' }, { thrown: { errorTy
 randomizedTest('no alert has a token of its request, however the target repeats or cuts it', () => {
   // Only the token has the letters Q and J.
   const tokens = fc.stringMatching(/^Q7[QJ0-9+/=&<"_.-]{6,40}J$/);
-  const choices = [PLACES, ENCODINGS, ENCODINGS, RESPONSES, RECIPIENTS].map((list) => fc.constantFrom(...list));
+  const choices = [REQUESTS, ENCODINGS, ENCODINGS, RESPONSES, RECIPIENTS].map((list) => fc.constantFrom(...list));
   fc.assert(
-    fc.property(tokens, fc.nat(210), fc.nat(40), ...choices, (token, padding, cut, place, inner, outer, kind, to) => {
+    fc.property(tokens, fc.nat(210), fc.nat(40), ...choices, (token, padding, cut, embed, inner, outer, kind, to) => {
       const parts = [token, token.slice(0, 8 + cut), token.slice(-8 - cut), token.slice(0, 4 + cut)];
       const excerpt = ['x'.repeat(padding), ...parts.map((part) => outer(inner(part)))].join(' and ');
-      const body = alertOf(place(token), { ...kind, excerpt }, to);
+      const body = alertOf(embed(token), { ...kind, excerpt }, to);
       assert.doesNotMatch(to.format === 'json' ? body.text : JSON.stringify(body), /[QJ]/);
     }),
     { numRuns: 500 },

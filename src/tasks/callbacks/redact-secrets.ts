@@ -47,6 +47,7 @@ const foldCase = (text: string): string => text.replaceAll('İ', 'i').toLowerCas
 
 /** Replaces with `*` each value, each fragment of one, and a prefix at the end of the text, in any case and escaping. */
 export function maskValues(text: string, values: readonly string[]): string {
+  if (values.length === 0) return text.toWellFormed();
   const fragments = new Set<string>();
   const forms = [...new Set(values.flatMap((value) => [value, ...unescapedFormsOf(value)]))].map(foldCase);
   for (const form of forms)

@@ -13,10 +13,10 @@ import {
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { TaskDefinition } from '../task.ts';
 import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
-import { listPossibleCredentials } from './callback-credentials.ts';
 import { linkToPage } from './dashboard-link.ts';
 import type { Message } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
+import { listPossibleCredentials } from './possible-credentials.ts';
 import { hasFailure, type RunEndEvent, STATE_BY_EVENT } from './run-end.ts';
 import type { NotificationKind, SummaryLines } from './summary-content.ts';
 

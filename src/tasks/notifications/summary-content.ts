@@ -24,7 +24,7 @@ export interface SummaryLines {
 }
 
 const LINES_MAX = 20;
-/** More schedules are tracked than named, because a named one can recover. Recoveries may take half of the places. */
+/** More schedules are tracked than named, because a named one can recover. Recoveries may take half of the capacity. */
 const TRACKED_SCHEDULES_MAX = 200;
 
 /** What one summary reports. An event counts from its decision, until that is rejected. */
@@ -45,8 +45,8 @@ export class SummaryContent {
     if (event.scheduleId === null) return;
     this.#unapplied.add(event);
     const known = this.#schedules.get(event.scheduleId);
-    const places = event.kind === 'failure' ? TRACKED_SCHEDULES_MAX : TRACKED_SCHEDULES_MAX / 2;
-    if (known === undefined && this.#schedules.size >= places) this.#hasUntrackedSchedules = true;
+    const capacity = event.kind === 'failure' ? TRACKED_SCHEDULES_MAX : TRACKED_SCHEDULES_MAX / 2;
+    if (known === undefined && this.#schedules.size >= capacity) this.#hasUntrackedSchedules = true;
     else this.#schedules.set(event.scheduleId, [...(known ?? []), event]);
   }
 

@@ -20,7 +20,7 @@ import { startWorkload } from './workload.ts';
  *
  *   --work jobs|createTask, --nodes 1|3   nothing may warn or refuse. Three nodes change their leader halfway
  *   --size off --until refusal|warning    fills the disk that far, and then deletes the history, which must be enough
- *   --backlog                             the worker is away until jobs are refused, and the node must recover by itself
+ *   --backlog                             the worker starts once jobs are refused, and the node must recover by itself
  *   --total MB, --rate MB_PER_SECOND, --payload KB
  */
 const { values } = parseArgs({

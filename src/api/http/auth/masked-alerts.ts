@@ -5,9 +5,9 @@ import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import { maskValues } from '../../../tasks/callbacks/redact-secrets.ts';
 import type { TaskChanges } from '../../../tasks/decide/command.ts';
 import type { Execution } from '../../../tasks/execution.ts';
-import { listPossibleCredentials } from '../../../tasks/notifications/callback-credentials.ts';
 import { MASK, maskCallback, mayBeNodeAlert } from '../../../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
+import { listPossibleCredentials } from '../../../tasks/notifications/possible-credentials.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 

@@ -1,6 +1,7 @@
 import { type Clock, sleep } from '../../../../lib/base/clock.ts';
 import { ok, type Result } from '../../../../lib/base/result.ts';
 import { DAY_MS } from '../../../../lib/base/time-units.ts';
+import { setNewest } from '../../../../lib/collections/recent-map.ts';
 import { TOKEN_FAILURE_TTL_MS } from '../../../../tasks/retries/token-outage.ts';
 import type { OAuthClient } from './callback-credentials.ts';
 import { RouteAccess } from './route-access.ts';
@@ -18,7 +19,7 @@ const ROUNDING_MS = 1_000;
 const REPLACEABLE_AFTER_MS = 10_000;
 /** The tokens per client that are redacted. A target can echo one that has been replaced, but is still valid. */
 const RECENT_TOKENS_MAX = 3;
-/** Per client. The oldest route is forgotten, and counts as new when it is next used. */
+/** Per client. The least recently used route is forgotten, and counts as new when it is next used. */
 const ROUTES_MAX = 1_000;
 
 /** All times are by the monotonic clock. */
@@ -103,9 +104,8 @@ export class TokenCache {
   accessOf(client: OAuthClient, route: string): RouteAccess {
     const routes = this.#routes.get(client) ?? new Map<string, RouteAccess>();
     const access = routes.get(route) ?? new RouteAccess();
-    this.#routes.set(client, routes.set(route, access));
-    const [oldest] = routes.size > ROUTES_MAX ? routes.keys() : [];
-    if (oldest !== undefined) routes.delete(oldest);
+    setNewest(routes, route, access, ROUTES_MAX);
+    this.#routes.set(client, routes);
     return access;
   }
 

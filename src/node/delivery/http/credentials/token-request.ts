@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { isRecord } from '../../../../lib/base/is-record.ts';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { tryParseJson } from '../../../../lib/text/try-parse-json.ts';
+import { toSingleLine } from '../../../../lib/text/untrusted-text.ts';
 import { redactResult } from '../../../../tasks/callbacks/redact-secrets.ts';
 import { isTargetFailure } from '../../../../tasks/retries/outage.ts';
 import { isRetryable } from '../../../../tasks/runs/outcome.ts';
@@ -69,8 +70,7 @@ export async function requestToken(
 }
 
 function toQuotedLine(text: string): string {
-  const line = text.replace(/[\s\p{Cc}]+/gu, ' ').trim();
-  return truncateToBytes(line.toWellFormed(), QUOTED_ERROR_BYTES_MAX);
+  return truncateToBytes(toSingleLine(text).toWellFormed(), QUOTED_ERROR_BYTES_MAX);
 }
 
 /** Both halves are form-encoded first (RFC 6749 §2.3.1). */
