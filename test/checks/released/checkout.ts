@@ -16,6 +16,7 @@ export const RELEASED_VERSIONS = [
   { commit: 'e4e40c04', entryVersion: 13 },
   { commit: 'ad36193a', entryVersion: 14 },
   { commit: '6e31e405', entryVersion: 15 },
+  { commit: '1d4a59bf', entryVersion: 16 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */
