@@ -12,6 +12,7 @@ import { ensureSystemTools, localMachine, type SystemTool } from '../../ops/tool
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { runNode } from '../../src/cli/launch/child.mjs';
 import { ROOT } from '../support/project-files.ts';
+import { COVERAGE_FLAGS } from './coverage.ts';
 import { readDurations, writeDurations } from './durations.ts';
 import { chooseSeed, formatSeed, RERUN_OPTIONS, readRunRecord, writeRunRecord } from './rerun.ts';
 import { countProcesses, planShards } from './shards.ts';
@@ -19,9 +20,16 @@ import { readRunningFiles, reportSlowFiles } from './slow-files.ts';
 import { FULL_TIER_SUFFIX, findNeededTools, isCheck, isInFullTier } from './tiers.ts';
 
 const FLAG = { type: 'boolean' } as const;
-const OPTIONS = { ...RERUN_OPTIONS, full: FLAG, 'full-only': FLAG, thorough: FLAG, record: FLAG } as const;
+const OPTIONS = {
+  ...RERUN_OPTIONS,
+  full: FLAG,
+  'full-only': FLAG,
+  thorough: FLAG,
+  record: FLAG,
+  coverage: FLAG,
+} as const;
 const USAGE =
-  'usage: npm test -- [PATTERN … | --failed] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record] [--test-FLAG=VALUE …]';
+  'usage: npm test -- [PATTERN … | --failed] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record | --coverage] [--test-FLAG=VALUE …]';
 /** The flags of Node's test runner, which are passed on. */
 const RUNNER_FLAG = /^--(?:experimental-)?test-/;
 /** Without its value, such a flag would consume the first test file. */
@@ -46,6 +54,7 @@ type Suite = 'quick' | 'full' | 'full-only' | 'thorough';
 interface TestRun {
   readonly suite: Suite;
   readonly seed: number;
+  readonly hasCoverage: boolean;
   readonly runnerFlags: readonly string[];
 }
 
@@ -61,13 +70,14 @@ async function main(args: readonly string[]): Promise<number> {
   const unmatched = patterns.find((pattern) => globSync(pattern).length === 0);
   if (unmatched !== undefined) return reject(describeUnmatched(unmatched));
   const suite: Suite = (['thorough', 'full-only', 'full'] as const).find((name) => flags[name]) ?? 'quick';
-  const { failed: isRerun = false, record: isRecording = false } = flags;
+  const { failed: isRerun = false, record: isRecording = false, coverage: hasCoverage = false } = flags;
   const runnerFlags = args.filter((argument) => RUNNER_FLAG.test(argument));
   const isFiltered = patterns.length + runnerFlags.length > 0;
   const valueless = runnerFlags.find((flag) => VALUED_RUNNER_FLAG.test(flag));
   if (valueless !== undefined) return reject(`write ${valueless}=VALUE`);
   if (isRerun && isFiltered) return reject('--failed selects the tests itself: omit the patterns and runner flags');
   if (isRecording && (isRerun || isFiltered)) return reject('--record needs all tests: omit the other selections');
+  if (isRecording && hasCoverage) return reject('--coverage slows the tests: omit it with --record');
 
   const last = readRunRecord(pathsOf(suite).record);
   const seed = chooseSeed(flags, last);
@@ -95,7 +105,7 @@ async function main(args: readonly string[]): Promise<number> {
   removeUserSettings(tools);
   if (!(await ensureBuilt(ROOT, localMachine.print))) return EXIT_FAILED;
   if (seed.value !== 0) localMachine.print(formatSeed(seed.value));
-  const run = { suite, seed: seed.value, runnerFlags };
+  const run = { suite, seed: seed.value, hasCoverage, runnerFlags };
   // Files that are selected explicitly run separately, without sharding.
   const code = await (patterns.length > 0 ? runTests(run, PROCESSES, files) : runInShards(run, files, isRecording));
   if (code !== 0 && seed.value !== 0) localMachine.print(formatSeed(seed.value));
@@ -211,6 +221,7 @@ function runTests(run: TestRun, concurrency: number, files: readonly string[]): 
     `--test-concurrency=${concurrency}`,
     `--test-timeout=${run.suite === 'thorough' ? THOROUGH_PROCESS_MS_MAX : PROCESS_MS_MAX}`,
     ...(run.suite === 'thorough' ? ['--test-only'] : []),
+    ...(run.hasCoverage ? COVERAGE_FLAGS : []),
     ...run.runnerFlags,
     ...files,
   ];

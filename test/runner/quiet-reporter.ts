@@ -1,6 +1,7 @@
 import { relative, resolve } from 'node:path';
 import type { TestEvent } from 'node:test/reporters';
 import { inspect } from 'node:util';
+import { writeCoverageReport } from './coverage.ts';
 import { reportSlowFiles } from './slow-files.ts';
 
 type Failure = Extract<TestEvent, { type: 'test:fail' }>['data'];
@@ -31,6 +32,7 @@ export default async function* reportQuietly(events: AsyncIterable<TestEvent>): 
     hasAnyFailed ||= hasLastFailed;
     // Node does not report the crash of a process that already had a failure, so its output is the only trace.
     if (type === 'test:plan' && data.nesting === 0 && hasAnyFailed) yield takeOutput();
+    if (type === 'test:coverage') yield writeCoverageReport(data.summary);
     // The top level has the totals, and errors that were thrown after their test had ended.
     if (type === 'test:diagnostic' && (data.nesting === 0 || hasLastFailed)) yield `ℹ ${data.message}\n`;
   }

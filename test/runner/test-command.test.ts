@@ -71,6 +71,29 @@ describe('npm test', () => {
     assert.match(await outputOf('test/b.full.test.ts'), /^seen: \[ 'XCRON_NATS_SERVER' \]$/m);
   });
 
+  test('--coverage lists the lines and branches of the source that no test reaches, and still passes', async (t) => {
+    const root = createProject(t, {
+      'a.test.ts': `${IMPORT_TEST}import { used } from '../src/guard.ts';\ntest('one', () => used(1));`,
+    });
+    const source = [
+      'export function used(count: number): void {',
+      '  if (count > 1) throw new Error();',
+      '}',
+      'export const unused = () => {',
+      '  used(2);',
+      '};',
+    ];
+    mkdirSync(join(root, 'src'));
+    writeFileSync(join(root, 'src/guard.ts'), source.join('\n'));
+    for (const patterns of [[], ['test/a.test.ts']]) {
+      const { code, output } = await waitForExit(startIn(t, root, ['--coverage', ...patterns]));
+      assert.equal(code, 0, output);
+      assert.match(output, /ℹ covered 83\.3% of lines .* dist\/coverage\.txt lists the gaps\n/);
+      const report = readFileSync(join(root, 'dist/coverage.txt'), 'utf8');
+      assert.equal(report, 'src/guard.ts  lines not run: 5  branches not taken: 2\n');
+    }
+  });
+
   test('npm test exits with 1 when a test fails', async (t) => {
     const files = {
       'a.test.ts': `${IMPORT_TEST}test('one', () => {});`,
