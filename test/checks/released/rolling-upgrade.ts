@@ -33,8 +33,8 @@ const READY_TIMEOUT_MS = 180_000;
 /**
  * Runs a rolling upgrade of three nodes as the runbook describes, while clients create, read, pause and cancel tasks of
  * all kinds. When only the leader remains on the old version, leadership is transferred to another member, which is
- * rolled back and upgraded again. After a change of format, no node can be rolled back at the end. Resolves to the
- * violated guarantees.
+ * rolled back and upgraded again. At the end, a node can be rolled back only if the format is unchanged. Resolves to
+ * the violated guarantees.
  */
 export const upgradeUnderLoad = ({
   directory,
@@ -44,6 +44,7 @@ export const upgradeUnderLoad = ({
 }: UpgradeOptions): Promise<readonly string[]> =>
   withScenarioFixture({ directory }, { ...SHAPE, program: released }, async ({ cluster, sink, ledger, check }) => {
     await using cleanup = new AsyncDisposableStack();
+    const hasNewFormat = entryVersion < ENTRY_VERSION;
     const knowsLimits = entryVersion >= FEATURE_LEVELS.runs;
     const knowsHealthChecks = entryVersion >= FEATURE_LEVELS.healthChecks;
     const random = createRandom(1, 'clients');
@@ -76,7 +77,7 @@ export const upgradeUnderLoad = ({
     await restartWithVersion(first, released);
     await restartWithVersion(first, current);
     await restartWithVersion(leader, current);
-    if (entryVersion < ENTRY_VERSION) await waitForCurrentLevel(cluster, directory);
+    if (hasNewFormat) await waitForCurrentLevel(cluster, directory);
 
     // These operations are rejected until every member can read their entries.
     await retryOperation(cluster, 'set-target', HEALTH_CHECK);
@@ -86,6 +87,10 @@ export const upgradeUnderLoad = ({
       assert.deepEqual(listed.kind === 'answered' && listed.value.health_checks, expected, JSON.stringify(listed));
     }
     await limitTasks();
+    if (!hasNewFormat) {
+      await restartWithVersion(second, released);
+      await restartWithVersion(second, current);
+    }
     await until(
       () => cluster.countStateMatches() > 0,
       () => 'no checkpoint has found equal states',
@@ -95,7 +100,6 @@ export const upgradeUnderLoad = ({
     const violations = [...((await stopClientLoad?.()) ?? []), ...((await jobs?.finish()) ?? [])];
     for (const entry of ledger.tasks) await client.read(entry);
     const checkResult = await check();
-    const hasNewFormat = entryVersion < ENTRY_VERSION;
     if (hasNewFormat && entryVersion >= JOINER_VERSION_MIN)
       for (const joiner of cluster.joiners) await assertCannotJoin(joiner);
     violations.push(...(await checkStateHashes(cluster)));
