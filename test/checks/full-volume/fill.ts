@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
-import { appendFileSync, statfsSync } from 'node:fs';
+import { appendFileSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { sendJson, YEARLY_TASK } from '../../harness/client.ts';
 import type { NodeProcess } from '../../harness/node-process.ts';
@@ -70,4 +70,9 @@ export function takeLastBytes(volume: string): void {
   const { bavail, bsize } = statfsSync(volume);
   appendFileSync(join(volume, 'ballast'), Buffer.alloc(bavail * bsize));
   assert.equal(statfsSync(volume).bavail, 0);
+}
+
+export function shrinkBallast(volume: string, bytes: number): void {
+  const ballast = join(volume, 'ballast');
+  truncateSync(ballast, Math.max(0, statSync(ballast).size - bytes));
 }

@@ -21,7 +21,7 @@ import { sleep, until } from '../../harness/wait.ts';
 import { ROOT } from '../../support/project-files.ts';
 import { checkOutRelease } from '../released/checkout.ts';
 import { parseRunbookSections } from '../runbook/sections.ts';
-import { fillWithHistory, type History, takeLastBytes } from './fill.ts';
+import { fillWithHistory, type History, shrinkBallast, takeLastBytes } from './fill.ts';
 
 const DELETION_TIMEOUT_MS = 240_000;
 const folder = mkdtempSync(join(tmpdir(), 'xcron-full-volume-'));
@@ -47,6 +47,19 @@ async function startMachine(t: TestContext, volumeMib: number, flags: readonly s
   return machine;
 }
 
+/**
+ * A node that closes its log deletes the WAL, and the ballast then takes that space too. Only in this case may `defrag`
+ * ask for room, as the runbook says, and the amount that it names must suffice.
+ */
+async function defragment(directory: string, args: readonly string[]) {
+  const hasWal = existsSync(groupPaths(directory).wal);
+  const result = await runXcron(args);
+  const megabytes = /Move or delete (\d+) MB of other files/.exec(result.output)?.[1];
+  if (hasWal || megabytes === undefined) return result;
+  shrinkBallast(dirname(directory), Number(megabytes) * 1e6);
+  return runXcron(args);
+}
+
 /** Runs a block of the runbook with the current version. */
 async function follow(machine: Machine, commands: string): Promise<void> {
   const { directory, flags } = machine;
@@ -60,7 +73,9 @@ async function follow(machine: Machine, commands: string): Promise<void> {
       const { port, url } = machine.node;
       const address = args[0] === 'wait' ? ['--http-port', String(port)] : ['--server', url];
       const relocated = args.map((argument) => (argument === '/var/lib/xcron' ? directory : argument));
-      const { code, output } = await runXcron(args[0] === 'store' ? relocated : [...args, ...address]);
+      const { code, output } = await (args[0] === 'store'
+        ? defragment(directory, relocated)
+        : runXcron([...args, ...address]));
       assert.equal(code, 0, `${line}\n${output}\n${machine.node.output()}`);
     }
   }
