@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
-import { assessDisk, isBetterLeader } from '../../src/store/disk-rule.ts';
+import { assessDisk, computeExcessBytes, isBetterLeader } from '../../src/store/disk-rule.ts';
 import { createDisk } from '../support/disk-status.ts';
 import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 import { DiskModel } from './disk-model.ts';
 
-const gradeOf = (sizes: object, work = {}) => assessDisk(createDisk(sizes), { unfinishedTasks: 0, ...work }).grade;
+const assess = (sizes: object, work = {}) => assessDisk(createDisk(sizes), { unfinishedTasks: 0, ...work });
+const gradeOf = (sizes: object, work = {}) => assess(sizes, work).grade;
 
 randomizedTest('accepted work finishes with room for a snapshot, on disks from 300 MB to 100 GB', () => {
   for (const seed of seedsOfSuite(60, 1_000)) {
@@ -100,4 +101,56 @@ test('the copy of a backup does not move the leadership to an equal disk', () =>
   const leader = createDisk({ state: 285, temporary: 285 });
   assert.equal(isBetterLeader(createDisk({ state: 285 }), leader, { unfinishedTasks: 0 }), false);
   assert.equal(isBetterLeader(createDisk({ state: 285, total: 2_000 }), leader, { unfinishedTasks: 0 }), true);
+});
+
+test('a successor must be two grades better, also with some more work', () => {
+  const isBetter = (successor: object, leader: object, work = {}) =>
+    isBetterLeader(createDisk(successor), createDisk(leader), { unfinishedTasks: 0, ...work });
+  assert.equal(isBetter({ other: 740 }, { other: 780 }), true);
+  assert.equal(isBetter({ other: 750 }, { other: 780 }), false);
+  assert.equal(isBetter({ other: 740 }, { other: 780 }, { burstBytes: 1e7 }), false);
+  assert.equal(isBetter({ state: 210 }, { state: 300 }, { isAuto: true }), false);
+});
+
+test('a burst counts against the reserve, also while a temporary copy takes the free space', () => {
+  for (const sizes of [{ other: 760 }, { temporary: 835 }]) {
+    assert.notEqual(gradeOf(sizes, { burstBytes: 9e6 }), 'exhausted');
+    assert.equal(gradeOf(sizes, { burstBytes: 11e6 }), 'exhausted');
+  }
+});
+
+test('a burst and unfinished tasks count against the capacity', () => {
+  const grades = [{}, { burstBytes: 1e7 }, { unfinishedTasks: 20_000 }].map((work) =>
+    gradeOf({ state: 250 }, { ...work, isAuto: true }),
+  );
+  assert.deepEqual(grades, ['short', 'full', 'full']);
+});
+
+test('the capacity leaves room for the log, the free pages of the state and an oversized snapshot', () => {
+  const capacityOf = (sizes: object) => Math.floor(assess(sizes).capacityBytes / 1e6);
+  assert.deepEqual([{ log: 0 }, { log: 300 }].map(capacityOf), [266, 200]);
+  assert.equal(capacityOf({ state: 570, used: 1 }), 100);
+  assert.equal(capacityOf({ state: 10, snapshot: 700 }), 60);
+});
+
+test('the target size leaves room for unfinished tasks, down to a tenth of the reserve', () => {
+  const targetOf = (unfinishedTasks: number) => Math.round(assess({ log: 300 }, { unfinishedTasks }).targetBytes / 1e6);
+  assert.deepEqual([0, 100_000, 1_000_000].map(targetOf), [140, 90, 10]);
+});
+
+test('history is deleted only if the rest of the state and the log of the deletions fit', () => {
+  const deletes = (bytes: number, tasks: number) =>
+    Number.isFinite(assess({ state: 300, snapshot: 0 }, { history: { bytes, tasks } }).targetBytes);
+  assert.deepEqual([deletes(1e8, 1), deletes(1e7, 1), deletes(1e8, 2e6)], [true, false, false]);
+});
+
+test('only the excess is deleted, and history keeps a tenth of the target size', () => {
+  assert.equal(computeExcessBytes(90, 90, 100), 0);
+  assert.equal(computeExcessBytes(150, 150, 100), 50);
+  assert.equal(computeExcessBytes(150, 30, 100), 20);
+});
+
+test('an early snapshot starts only if it fits with its margin and releases enough', () => {
+  const starts = (other: number, entryBytes: number) => assess({ state: 200, other }, { entryBytes }).shouldSnapshot;
+  assert.deepEqual([starts(219, 3e7), starts(221, 3e7), starts(219, 2e7)], [true, false, false]);
 });

@@ -120,3 +120,10 @@ test('history keeps a tenth of the limit beside unfinished tasks that exceed it'
   await clock.advance(75_000);
   assert.equal(await countTasks(), 3 + 4);
 });
+
+test("a burst also counts against the followers' disks, and the refusal names one of them", async (t) => {
+  const { setDisks, create, order } = await start(t);
+  await setDisks([EMPTY, withFree(101), withFree(101)]);
+  assert.equal((await create('now', 600_000)).status, 201);
+  assert.match((await create()).json.detail, new RegExp(`disk of node ${order[1]} is nearly full once the work`));
+});

@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { STAGED_PREFIX } from '../../../src/node/recovery/staged-backup.ts';
 import { createDiskSampler } from '../../../src/node/startup/disk-sampler.ts';
 import { toChecksummedJson } from '../../../src/store/checksummed-json.ts';
+import { UNFINISHED_BACKUP_SUFFIX } from '../../../src/store/repair/backup-file.ts';
 import { EMPTY_COUNTS } from '../../../src/store/state/rows.ts';
-import { spaceRecordPath } from '../../../src/store/store-layout.ts';
+import { groupPaths, spaceRecordPath } from '../../../src/store/store-layout.ts';
 import { waitFor } from '../../harness/wait.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/projection-directory.ts';
 import { fakeStatfs } from '../../support/fake-statfs.ts';
@@ -23,7 +26,15 @@ function setUp(t: TestContext) {
     await sampler.close();
     return sampler.sample().lentBytes / 1e6;
   }
-  return { directory, space, run };
+  /** Returns the first sample beside a state whose thread never responds. */
+  async function sampleOnce() {
+    const projection = { counts: EMPTY_COUNTS, readUsedBytes: () => new Promise<number>(() => {}) };
+    const sampler = createDiskSampler(directory, projection, new Set(), { nowMs: () => 0 });
+    await waitFor(() => sampler.sample() !== null, 'no sample');
+    await sampler.close();
+    return sampler.sample();
+  }
+  return { directory, space, run, sampleOnce };
 }
 
 test('lent space survives restarts, which do not prolong it', async (t) => {
@@ -48,4 +59,31 @@ test('a directory that has moved lends no more than its new disk has', async (t)
   await run(0, 900);
   space.blocks = 310;
   assert.equal(await run(0, 300), 10);
+});
+
+test('until the used size of the state is known, the whole disk counts as lent', async (t) => {
+  const { space, sampleOnce } = setUp(t);
+  space.bavail = 300;
+  assert.equal((await sampleOnce()).lentBytes, 2e9);
+});
+
+test('space that is freed during a sample does not count as free yet', async (t) => {
+  const { space, sampleOnce } = setUp(t);
+  let reads = 0;
+  Object.defineProperty(space, 'bavail', { get: () => (reads++ % 2 === 0 ? 300 : 900) });
+  assert.equal((await sampleOnce()).freeBytes, 3e8);
+});
+
+test('unfinished copies count as temporary, and finished backups do not', async (t) => {
+  const { directory, sampleOnce } = setUp(t);
+  const { snapshot, state, partial } = groupPaths(directory);
+  const backup = join(directory, 'backups', 'one');
+  const staged = join(directory, `${STAGED_PREFIX}one`);
+  const temporary = [`${snapshot}.new`, `${state}-wal`, partial, staged, `${backup}${UNFINISHED_BACKUP_SUFFIX}`];
+  for (const file of [...temporary, snapshot, backup]) {
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, Buffer.alloc(8_192, 1), { flush: true });
+  }
+  const { usage } = await sampleOnce();
+  assert.equal(usage.temporaryBytes, temporary.length * statSync(partial).blocks * 512);
 });
