@@ -73,9 +73,7 @@ function openState(path: string): StateFile {
     [executionIndex, summaries, listedTasks, recurringTasks, failedTasks, finishedJobs, executionParts].find(
       ({ isComplete }) => !isComplete,
     );
-  const writes = createProjectionWrites(
-    database,
-    opened,
+  const writes = createProjectionWrites(database, opened, {
     executionIndex,
     listedTasks,
     recurringTasks,
@@ -83,7 +81,7 @@ function openState(path: string): StateFile {
     executionParts,
     summaries,
     finishedJobs,
-  );
+  });
   const copier = createStateCopier(database, path);
   let lastCopy: Promise<unknown> = Promise.resolve();
   /** Resolves at the next commit. A copy that is requested during a flush waits for it. */

@@ -33,7 +33,6 @@ import {
   encodeTaskDefinition,
   formatRunKey,
   INITIAL_STATE_META,
-  type ProjectionCounts,
 } from './rows.ts';
 import { prepareRunConversion } from './run-conversion.ts';
 import type { TaskSummaryTable } from './task-summaries.ts';
@@ -50,48 +49,37 @@ interface ProjectionWrites {
   rollback(): void;
 }
 
-type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+/** The indexes and side tables that every write keeps up to date. */
+interface StateIndexes {
+  readonly executionIndex: ExecutionIndex;
+  readonly listedTasks: ListedTaskIndex;
+  readonly recurringTasks: ListedTaskIndex;
+  readonly failedTasks: ListedTaskIndex;
+  readonly executionParts: ExecutionParts;
+  readonly summaries: TaskSummaryTable;
+  readonly finishedJobs: FinishedJobIndex;
+}
+
+/** What the writers of the tables share. */
+interface WriteContext extends StateIndexes {
+  readonly database: Database.Database;
+  readonly statements: ReturnType<typeof prepareWrites>;
+  readonly totals: StateTotals;
+  readonly failingRows: ReturnType<typeof createFailingTasksWriter>;
+  readonly verifyRow: ReturnType<typeof createRowVerifier>;
+  readonly isNew: (taskId: TaskId) => boolean;
+}
 
 export function createProjectionWrites(
   database: Database.Database,
   opened: StateFileMetadata,
-  executionIndex: ExecutionIndex,
-  listedTasks: ListedTaskIndex,
-  recurringTasks: ListedTaskIndex,
-  failedTasks: ListedTaskIndex,
-  executionParts: ExecutionParts,
-  summaries: TaskSummaryTable,
-  finishedJobs: FinishedJobIndex,
+  indexes: StateIndexes,
 ): ProjectionWrites {
-  const statements = prepareWrites(database);
-  const missedRows = createMissedRunsWriter(database);
-  const verifyRow = createRowVerifier(database.name);
-  const failingRows = createFailingTasksWriter(database, verifyRow);
-  const putMissedDeadline = createMissedDeadlinesWriter(database);
-  const keyTags = new KeyTagWriter(database, labelsInFile);
-  const convertRuns = prepareRunConversion(database, executionParts);
-  const newTasks = createRowBatch(
-    database,
-    'INSERT INTO tasks (id, state, due_at, finished_at, history, hash, status)',
-    7,
-  );
-  const newDefinitions = createRowBatch(database, 'INSERT INTO definitions (id, labelled, hash, definition)', 4);
+  const { executionIndex, listedTasks, recurringTasks, failedTasks, executionParts, finishedJobs } = indexes;
   let state = opened;
-  let tasks: Mutable<ProjectionCounts['tasks']> = { ...opened.counts.tasks };
-  let executions = opened.counts.executions;
-  let hash = opened.hash;
   let storedMeta = decodeMeta(opened.meta);
   /** The last run that this transaction has examined for conversion. */
   let convertedThrough: RunRef | null = null;
-  /** Pending deltas of the `history` column, for tasks whose rows have not been written in this transaction. */
-  const historyChanges = new Map<TaskId, number>();
-
-  const replaceHash = (before: bigint | undefined, after: bigint): void => {
-    hash = sumHashes(hash, after - (before ?? 0n));
-  };
-  const changeHistory = (taskId: TaskId, delta: number): void => {
-    if (delta !== 0) historyChanges.set(taskId, (historyChanges.get(taskId) ?? 0) + delta);
-  };
 
   /**
    * Task ids are monotonic, so a task with a higher id than the last one in the file is new and needs no lookup. This
@@ -99,10 +87,121 @@ export function createProjectionWrites(
    */
   const isNew = (taskId: TaskId): boolean => compareTaskIds(taskId, storedMeta.lastTaskId) > 0;
 
+  const statements = prepareWrites(database);
+  const totals = new StateTotals(opened);
+  const verifyRow = createRowVerifier(database.name);
+  const failingRows = createFailingTasksWriter(database, verifyRow);
+  const context: WriteContext = { ...indexes, database, statements, totals, failingRows, verifyRow, isNew };
+  const definitions = createDefinitionWriter(context);
+  const { newDefinitions, keyTags } = definitions;
+  const { newTasks, putCreated, putTask, removeTask } = createTaskWriter(context, definitions);
+  const { putExecution, removeExecution } = createExecutionWriter(context);
+  const { putKey, removeKey } = createKeyWriter(context, keyTags);
+  const convertRuns = prepareRunConversion(database, executionParts);
+
   function begin(): void {
     if (!database.inTransaction) database.exec('BEGIN IMMEDIATE');
   }
 
+  return {
+    get state() {
+      return state;
+    },
+    apply(slice) {
+      begin();
+      for (const row of slice.executions) putExecution(row);
+      executionIndex.added.write();
+      for (const { taskId, run } of slice.removedExecutions) removeExecution(taskId, run);
+      for (const group of slice.createdTasks) putCreated(group);
+      newTasks.write();
+      newDefinitions.write();
+      for (const row of slice.tasks) putTask(row);
+      listedTasks.writeAdded();
+      recurringTasks.writeAdded();
+      finishedJobs.writeAdded();
+      failedTasks.writeAdded();
+      for (const taskId of slice.removedTasks) removeTask(taskId);
+      for (const row of slice.keys) putKey(row);
+      for (const key of slice.removedKeys) removeKey(key);
+    },
+    convertRuns(throughTaskId) {
+      begin();
+      const start = {
+        taskId: storedMeta.runsConvertedThrough ?? INITIAL_STATE_META.lastTaskId,
+        run: Number.MAX_SAFE_INTEGER,
+      };
+      const { hashDelta, through } = convertRuns(convertedThrough ?? start, throughTaskId);
+      totals.hash = sumHashes(totals.hash, hashDelta);
+      convertedThrough = through;
+      return through === null;
+    },
+    commit({ index, meta, lastIncluded, refused }) {
+      begin();
+      keyTags.writePending();
+      failingRows.writePending();
+      const nextMeta = decodeMeta(meta);
+      const changesRuns = nextMeta.retention?.runs !== storedMeta.retention?.runs;
+      if (changesRuns && Object.values(totals.tasks).reduce((sum, count) => sum + count) <= SEARCH_ROWS_MAX)
+        updatePrunableIndex(database, nextMeta);
+      for (const [taskId, delta] of totals.historyChanges) statements.changeHistory.run(delta, BigInt(taskId));
+      totals.historyChanges.clear();
+      if (meta !== state.meta) totals.replaceHash(hashRow('meta', '', state.meta), hashRow('meta', '', meta));
+      const next: StateFileMetadata = {
+        index,
+        meta,
+        hash: totals.hash,
+        counts: { tasks: { ...totals.tasks }, executions: totals.executions },
+        lastIncluded,
+        refused,
+      };
+      writeStateFileMetadata(database, next);
+      raiseStateFileFormat(database, lastIncluded);
+      database.exec('COMMIT');
+      executionParts.enableIfSupported();
+      state = next;
+      storedMeta = nextMeta;
+    },
+    rollback() {
+      if (database.inTransaction) database.exec('ROLLBACK');
+      totals.reset(state);
+      newTasks.drop();
+      newDefinitions.drop();
+      executionIndex.added.drop();
+    },
+  };
+}
+
+/** The counts and the hash of the state, including the writes of the open transaction. */
+class StateTotals {
+  tasks: Record<TaskRow['state'], number>;
+  executions: number;
+  hash: bigint;
+  /** Pending deltas of the `history` column, for tasks whose rows have not been written in this transaction. */
+  readonly historyChanges = new Map<TaskId, number>();
+
+  constructor({ counts, hash }: StateFileMetadata) {
+    this.tasks = { ...counts.tasks };
+    this.executions = counts.executions;
+    this.hash = hash;
+  }
+
+  replaceHash(before: bigint | undefined, after: bigint): void {
+    this.hash = sumHashes(this.hash, after - (before ?? 0n));
+  }
+
+  changeHistory(taskId: TaskId, delta: number): void {
+    if (delta !== 0) this.historyChanges.set(taskId, (this.historyChanges.get(taskId) ?? 0) + delta);
+  }
+
+  reset({ counts, hash }: StateFileMetadata): void {
+    this.tasks = { ...counts.tasks };
+    this.executions = counts.executions;
+    this.hash = hash;
+    this.historyChanges.clear();
+  }
+}
+
+function createExecutionWriter({ statements, totals, failingRows, executionIndex, executionParts }: WriteContext) {
   function putExecution(row: ExecutionRow): void {
     const { taskId, run, state: to, endedAtMs, nodeId, incarnation, document } = row;
     const id = BigInt(taskId);
@@ -122,14 +221,14 @@ export function createProjectionWrites(
       newHash,
       executionParts.put(id, run, newHash, document, old?.[4] === 1n),
     );
-    replaceHash(old?.[0], newHash);
-    if (old === undefined) executions += 1;
+    totals.replaceHash(old?.[0], newHash);
+    if (old === undefined) totals.executions += 1;
     if (old === undefined || Number(old[3]) !== row.scheduledAtMs) {
       if (old !== undefined) executionIndex.remove(old[3], id, run);
       executionIndex.added.add(row.scheduledAtMs, id, run);
     }
     failingRows.put(id, run, to, row.failure);
-    changeHistory(taskId, Number(countsAsHistory({ state: to, endedAtMs })) - historyContribution(old));
+    totals.changeHistory(taskId, Number(countsAsHistory({ state: to, endedAtMs })) - historyContribution(old));
   }
 
   function removeExecution(taskId: TaskId, run: number): void {
@@ -139,22 +238,35 @@ export function createProjectionWrites(
     statements.removeExecution.run(id, run);
     if (old[4] === 1n) executionParts.remove(id, run);
     executionIndex.remove(old[3], id, run);
-    replaceHash(old[0], 0n);
-    executions -= 1;
+    totals.replaceHash(old[0], 0n);
+    totals.executions -= 1;
     if (old[1] !== 'succeeded') failingRows.removeRun(id, run);
-    changeHistory(taskId, -historyContribution(old));
+    totals.changeHistory(taskId, -historyContribution(old));
   }
+
+  return { putExecution, removeExecution };
+}
+
+function createTaskWriter(context: WriteContext, definitions: ReturnType<typeof createDefinitionWriter>) {
+  const { database, statements, totals, failingRows, isNew } = context;
+  const { listedTasks, recurringTasks, failedTasks, finishedJobs, summaries } = context;
+  const { newDefinitions, putDefinition, putLabels, removeDefinition } = definitions;
+  const newTasks = createRowBatch(
+    database,
+    'INSERT INTO tasks (id, state, due_at, finished_at, history, hash, status)',
+    7,
+  );
 
   function putTask(row: TaskRow): void {
     const id = BigInt(row.taskId);
     const old = isNew(row.taskId) ? undefined : statements.oldTask.get(id);
     const newHash = hashRow('task', row.taskId, row.status);
-    const history = historyChanges.get(row.taskId) ?? 0;
-    historyChanges.delete(row.taskId);
+    const history = totals.historyChanges.get(row.taskId) ?? 0;
+    totals.historyChanges.delete(row.taskId);
     statements.putTask.run(id, row.state, row.dueAtMs, row.finishedAtMs, history, newHash, row.status, history);
-    replaceHash(old?.[0], newHash);
-    if (old !== undefined) tasks[old[1]] -= 1;
-    tasks[row.state] += 1;
+    totals.replaceHash(old?.[0], newHash);
+    if (old !== undefined) totals.tasks[old[1]] -= 1;
+    totals.tasks[row.state] += 1;
     const scheduled = row.state === 'scheduled';
     if (((old?.[1] ?? 'scheduled') === 'scheduled') !== scheduled) {
       const { openRuns } = JSON.parse(row.status) as { readonly openRuns: readonly number[] };
@@ -198,9 +310,34 @@ export function createProjectionWrites(
     putLabels(taskId, id, labels);
     if (!isOneTimeJob(task)) listedTasks.add(id);
     if (definition.schedule.kind !== 'once') recurringTasks.add(id);
-    replaceHash(undefined, newHash + definitionHash);
-    tasks[state] += 1;
+    totals.replaceHash(undefined, newHash + definitionHash);
+    totals.tasks[state] += 1;
   }
+
+  function removeTask(taskId: TaskId): void {
+    const id = BigInt(taskId);
+    totals.historyChanges.delete(taskId);
+    const old = statements.oldTask.get(id);
+    if (old === undefined) return;
+    removeDefinition(id);
+    statements.removeTask.run(id);
+    finishedJobs.remove(id);
+    failedTasks.remove(id);
+    failingRows.remove(id);
+    totals.replaceHash(old[0], 0n);
+    totals.tasks[old[1]] -= 1;
+  }
+
+  return { newTasks, putCreated, putTask, removeTask };
+}
+
+/** Writes the definitions of tasks, and the rows that are derived from them. */
+function createDefinitionWriter(context: WriteContext) {
+  const { database, statements, totals, isNew, listedTasks, recurringTasks, summaries } = context;
+  const missedRows = createMissedRunsWriter(database);
+  const putMissedDeadline = createMissedDeadlinesWriter(database);
+  const keyTags = new KeyTagWriter(database, labelsInFile);
+  const newDefinitions = createRowBatch(database, 'INSERT INTO definitions (id, labelled, hash, definition)', 4);
 
   function putDefinition(taskId: TaskId, id: bigint, definitionRow: NonNullable<TaskRow['definitionRow']>): void {
     const { definition, labels, missed } = definitionRow;
@@ -212,7 +349,7 @@ export function createProjectionWrites(
     const newHash = hashRow('definition', taskId, definition);
     statements.putDefinition.run(id, hasLabels(labels) ? 1 : 0, newHash, definition);
     summaries.put(id, definition, newHash);
-    replaceHash(old?.[0], newHash);
+    totals.replaceHash(old?.[0], newHash);
     if (!labelsUnchanged) putLabels(taskId, id, labels);
     if (!definitionRow.isOneTimeJob) listedTasks.add(id);
     else if (old !== undefined && listedTasks.remove(id)) recurringTasks.remove(id);
@@ -220,6 +357,18 @@ export function createProjectionWrites(
     else if (old !== undefined && !definitionRow.isOneTimeJob) recurringTasks.remove(id);
     if (old !== undefined || missed.length > 0) missedRows.put(id, missed);
     putMissedDeadline(id, definitionRow.deadlineMissedAtMs);
+  }
+
+  function removeDefinition(id: bigint): void {
+    const definitionRow = statements.oldDefinition.get(id);
+    const labels = definitionRow?.[1] === 1n ? labelsInFile(id) : undefined;
+    if (labels !== undefined) removeLabels(id, labels);
+    statements.removeDefinition.run(id);
+    summaries.remove(id);
+    if (listedTasks.remove(id)) recurringTasks.remove(id);
+    missedRows.remove(id);
+    putMissedDeadline(id, null);
+    totals.replaceHash(definitionRow?.[0], 0n);
   }
 
   function putLabels(taskId: TaskId, id: bigint, labels: TaskLabels): void {
@@ -240,28 +389,10 @@ export function createProjectionWrites(
     keyTags.onLabelsRemoved(id, labels);
   }
 
-  function removeTask(taskId: TaskId): void {
-    const id = BigInt(taskId);
-    historyChanges.delete(taskId);
-    const old = statements.oldTask.get(id);
-    if (old === undefined) return;
-    const definitionRow = statements.oldDefinition.get(id);
-    const labels = definitionRow?.[1] === 1n ? labelsInFile(id) : undefined;
-    if (labels !== undefined) removeLabels(id, labels);
-    statements.removeTask.run(id);
-    statements.removeDefinition.run(id);
-    summaries.remove(id);
-    if (listedTasks.remove(id)) recurringTasks.remove(id);
-    finishedJobs.remove(id);
-    missedRows.remove(id);
-    failedTasks.remove(id);
-    putMissedDeadline(id, null);
-    failingRows.remove(id);
-    replaceHash(old[0], 0n);
-    replaceHash(definitionRow?.[0], 0n);
-    tasks[old[1]] -= 1;
-  }
+  return { newDefinitions, keyTags, putDefinition, removeDefinition, putLabels };
+}
 
+function createKeyWriter({ statements, totals, verifyRow }: WriteContext, keyTags: KeyTagWriter) {
   function putKey(row: IdempotencyKeyRow): void {
     const { key, expiresAtMs, document } = row;
     const newHash = hashRow('key', key, document);
@@ -269,7 +400,7 @@ export function createProjectionWrites(
     const isAdded = statements.addKey.run(key, expiresAtMs, newHash, document).changes > 0;
     const old = isAdded ? undefined : statements.oldKey.get(key);
     if (!isAdded) statements.updateKey.run(expiresAtMs, newHash, document, key);
-    replaceHash(old?.[0], newHash);
+    totals.replaceHash(old?.[0], newHash);
     keyTags.onKeyWritten(row);
     if (old !== undefined) tagFormerOwner(key, old);
   }
@@ -278,7 +409,7 @@ export function createProjectionWrites(
     const old = statements.oldKey.get(key);
     if (old === undefined) return;
     statements.removeKey.run(key);
-    replaceHash(old[0], 0n);
+    totals.replaceHash(old[0], 0n);
     tagFormerOwner(key, old);
   }
 
@@ -287,75 +418,7 @@ export function createProjectionWrites(
       keyTags.ensureTag(decodeIdempotencyRecord(key, verifyRow('key', key, document, oldHash)).taskId);
   }
 
-  return {
-    get state() {
-      return state;
-    },
-    apply(slice) {
-      begin();
-      for (const row of slice.executions) putExecution(row);
-      executionIndex.added.write();
-      for (const { taskId, run } of slice.removedExecutions) removeExecution(taskId, run);
-      for (const group of slice.createdTasks) putCreated(group);
-      newTasks.write();
-      newDefinitions.write();
-      for (const row of slice.tasks) putTask(row);
-      listedTasks.writeAdded();
-      recurringTasks.writeAdded();
-      finishedJobs.writeAdded();
-      failedTasks.writeAdded();
-      for (const taskId of slice.removedTasks) removeTask(taskId);
-      for (const row of slice.keys) putKey(row);
-      for (const key of slice.removedKeys) removeKey(key);
-    },
-    convertRuns(throughTaskId) {
-      begin();
-      const start = {
-        taskId: storedMeta.runsConvertedThrough ?? INITIAL_STATE_META.lastTaskId,
-        run: Number.MAX_SAFE_INTEGER,
-      };
-      const { hashDelta, through } = convertRuns(convertedThrough ?? start, throughTaskId);
-      hash = sumHashes(hash, hashDelta);
-      convertedThrough = through;
-      return through === null;
-    },
-    commit({ index, meta, lastIncluded, refused }) {
-      begin();
-      keyTags.writePending();
-      failingRows.writePending();
-      const nextMeta = decodeMeta(meta);
-      const changesRuns = nextMeta.retention?.runs !== storedMeta.retention?.runs;
-      if (changesRuns && Object.values(tasks).reduce((sum, count) => sum + count) <= SEARCH_ROWS_MAX)
-        updatePrunableIndex(database, nextMeta);
-      for (const [taskId, delta] of historyChanges) statements.changeHistory.run(delta, BigInt(taskId));
-      historyChanges.clear();
-      if (meta !== state.meta) replaceHash(hashRow('meta', '', state.meta), hashRow('meta', '', meta));
-      const next: StateFileMetadata = {
-        index,
-        meta,
-        hash,
-        counts: { tasks: { ...tasks }, executions },
-        lastIncluded,
-        refused,
-      };
-      writeStateFileMetadata(database, next);
-      raiseStateFileFormat(database, lastIncluded);
-      database.exec('COMMIT');
-      executionParts.enableIfSupported();
-      state = next;
-      storedMeta = nextMeta;
-    },
-    rollback() {
-      if (database.inTransaction) database.exec('ROLLBACK');
-      tasks = { ...state.counts.tasks };
-      executions = state.counts.executions;
-      hash = state.hash;
-      historyChanges.clear();
-      newTasks.drop();
-      newDefinitions.drop();
-      executionIndex.added.drop();
-    },
-  };
+  return { putKey, removeKey };
 }
 
 type OldExecution = readonly [
