@@ -1,0 +1,92 @@
+import { toValidationError, XcronError } from '../errors.ts';
+import type { CallOptions, Changed, ReadOptions } from '../types.ts';
+import { createRequestId } from './request-id.ts';
+import type { ClientRequest, createRequestSender } from './retry.ts';
+
+interface RequestOptions {
+  readonly body?: object;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Whether the request can be retried safely. Defaults to true. */
+  readonly isIdempotent?: boolean;
+}
+
+export interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly next_cursor: string | null;
+}
+
+/** Returns the kinds of request that the client's methods are built from. */
+export function createApiRequests(call: ReturnType<typeof createRequestSender>) {
+  const request = async <Body>(
+    method: ClientRequest['method'],
+    path: string,
+    { signal, timeoutMs }: CallOptions = {},
+    { body, headers, isIdempotent = true }: RequestOptions = {},
+  ): Promise<Body> => {
+    const text = body === undefined ? undefined : serializeBody(body);
+    return (await call({ method, path, text, headers, isIdempotent }, { signal, timeoutMs })).json as Body;
+  };
+
+  /** Sends a write with an idempotency key, so that its retries have no further effect. */
+  const writeOnce = <Body>(method: 'POST' | 'PUT', path: string, body: object, options?: CallOptions): Promise<Body> =>
+    request(method, path, options, { body, headers: idempotencyHeader() });
+  const operate = (operation: string, body: object, options?: CallOptions): Promise<Changed> =>
+    writeOnce('POST', `/v1/cluster/${operation}`, body, options);
+
+  const read = <Body>(path: string, options: ReadOptions = {}, query: object = {}): Promise<Body> =>
+    request('GET', `${path}${toQueryString({ ...query, consistency: options.consistency })}`, options);
+
+  async function* paginate<Item>(
+    path: string,
+    options?: ReadOptions,
+    query?: object,
+  ): AsyncGenerator<Item, void, undefined> {
+    for (let cursor: string | null | undefined; cursor !== null; ) {
+      const page: Page<Item> = await read(path, options, { ...query, cursor });
+      yield* page.items;
+      cursor = page.next_cursor;
+    }
+  }
+
+  return { call, request, writeOnce, operate, read, paginate };
+}
+
+/** Resolves to null if the request fails with the given error code. */
+export async function orNull<Body>(pending: Promise<Body>, code: string): Promise<Body | null> {
+  try {
+    return await pending;
+  } catch (error) {
+    if (error instanceof XcronError && error.code === code) return null;
+    throw error;
+  }
+}
+
+/** Returns a header with a new idempotency key, which makes a request safe to retry. */
+export const idempotencyHeader = (): Readonly<Record<string, string>> => ({ 'idempotency-key': createRequestId() });
+
+export function toQueryString(query: object): string {
+  assertValidDates(query);
+  const given = Object.entries(query).flatMap(([name, value]: [string, unknown]): [string, string][] =>
+    value === undefined || value === null || value === false
+      ? []
+      : [[name, value instanceof Date ? value.toISOString() : String(value)]],
+  );
+  return given.length === 0 ? '' : `?${new URLSearchParams(given)}`;
+}
+
+export function serializeBody(body: unknown): string {
+  assertValidDates(body);
+  return JSON.stringify(body) ?? 'null';
+}
+
+/**
+ * Rejects invalid dates. JSON would serialize them as null, and the node could only report that the field must be a
+ * string.
+ */
+export function assertValidDates(body: unknown): void {
+  for (const [field, value] of Object.entries(body ?? {})) {
+    if (!(value instanceof Date && Number.isNaN(value.getTime()))) continue;
+    const error = { path: `/${field}`, message: 'is an invalid Date' };
+    throw toValidationError(`${error.path} ${error.message}, so nothing was sent`, [error]);
+  }
+}
