@@ -5,7 +5,7 @@ import type { DeadLetter, RunFailure } from '../../../../store/state/queries/fai
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
-import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX, FAILURES_GROUPED_MAX } from '../../limits.ts';
+import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, FAILURES_GROUPED_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
   buildPageResponse,
@@ -26,6 +26,7 @@ import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '..
 import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import { type ApiContext, type ApiRequest, defineRoute } from '../../route.ts';
 import {
+  buildBulkFields,
   countCommitted,
   listFailures,
   listRefusals,
@@ -226,21 +227,7 @@ const bulkBody = closedObject({
     },
     NON_EMPTY_FILTER,
   ),
-  limit: Type.Optional(
-    Type.Integer({
-      minimum: 1,
-      maximum: BULK_TASKS_MAX,
-      description: `The maximum number of runs to scan in this request; the default is ${BULK_TASKS_MAX}.`,
-    }),
-  ),
-  cursor: Type.Optional(
-    Type.Unsafe<string | null>({
-      type: ['string', 'null'],
-      maxLength: CURSOR_CHARS_MAX,
-      description: '`next_cursor` of the previous response.',
-    }),
-  ),
-  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the runs, without changing them.' })),
+  ...buildBulkFields('runs'),
 });
 
 const bulkResponse = closedObject({

@@ -19,7 +19,7 @@ import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-t
 import { isLaterTaskId, parseTaskId, type TaskId, type TaskState } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
-import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, CURSOR_CHARS_MAX } from '../../limits.ts';
+import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX } from '../../limits.ts';
 import { decodeTaskCursor, encodeTaskCursor } from '../../requests/pagination.ts';
 import {
   buildIdempotencyKeyFormat,
@@ -39,6 +39,7 @@ import { pageResponse } from '../../responses/checked-json.ts';
 import { toProblemJson } from '../../responses/problem-json.ts';
 import { defineRoute } from '../../route.ts';
 import {
+  buildBulkFields,
   countCommitted,
   listFailures,
   listRefusals,
@@ -97,21 +98,7 @@ const bulkActionBody = closedObject({
       },
     },
   ),
-  limit: Type.Optional(
-    Type.Integer({
-      minimum: 1,
-      maximum: BULK_TASKS_MAX,
-      description: `The maximum number of tasks to scan in this request; the default is ${BULK_TASKS_MAX}.`,
-    }),
-  ),
-  cursor: Type.Optional(
-    Type.Unsafe<string | null>({
-      type: ['string', 'null'],
-      maxLength: CURSOR_CHARS_MAX,
-      description: '`next_cursor` of the previous response.',
-    }),
-  ),
-  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the tasks, without changing them.' })),
+  ...buildBulkFields('tasks'),
 });
 
 const bulkActionResponse = closedObject({

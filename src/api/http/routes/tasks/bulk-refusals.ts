@@ -6,11 +6,31 @@ import type { ChangeCommand, RefusalCode } from '../../../../tasks/decide/comman
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
+import { BULK_TASKS_MAX, CURSOR_CHARS_MAX } from '../../limits.ts';
 import { type ApiError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
 import { toProblemJson } from '../../responses/problem-json.ts';
 import { problemSchema } from '../../responses/schemas.ts';
 import type { ApiContext } from '../../route.ts';
+
+/** The fields that a bulk request has beside its filter. */
+export const buildBulkFields = (items: 'tasks' | 'runs') => ({
+  limit: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: BULK_TASKS_MAX,
+      description: `The maximum number of ${items} to scan in this request; the default is ${BULK_TASKS_MAX}.`,
+    }),
+  ),
+  cursor: Type.Optional(
+    Type.Unsafe<string | null>({
+      type: ['string', 'null'],
+      maxLength: CURSOR_CHARS_MAX,
+      description: '`next_cursor` of the previous response.',
+    }),
+  ),
+  dry_run: Type.Optional(Type.Boolean({ description: `Only count the ${items}, without changing them.` })),
+});
 
 export const taskProblemSchema = closedObject({
   task_id: Type.String({ description: 'The id of the task.' }),
