@@ -4,6 +4,7 @@ import { linkSync, renameSync, symlinkSync } from 'node:fs';
 import { test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
 import { DAY_MS } from '../../../src/lib/base/time-units.ts';
+import { SMALL_FILE_BYTES_MAX } from '../../../src/server/config/read-text-file.ts';
 import { runCliInProcess } from '../../cli/cli-harness.ts';
 import { AUTHORITY, createCredentialFiles, formatCertificateEntry } from './credentials-fixture.ts';
 
@@ -48,6 +49,16 @@ test('a mistake is rejected with its cause, and without the secret', async (t) =
     [{ toml: OAUTH.replace('//login', '//me:hunter2@login') }, /without a user/],
     [{ toml: OAUTH.replace('.billing', '.taken') }, /same name/],
     [{ 'secrets/finance/billing': 'hunter2' }, /same name/],
+    [{ toml: `${OAUTH}hunter2 = "="` }, /unknown key/],
+    [{ toml: OAUTH.replace('.billing', '."hunter2!"') }, /the name in/],
+    [{ toml: `${OAUTH}client_auth = "hunter2"` }, /client_auth must be/],
+    [{ toml: `${OAUTH}params = { client_secret = "hunter2" }` }, /client_secret is not allowed in params/],
+    [{ toml: Array.from({ length: 201 }, (_, at) => OAUTH.replace('billing', `c${at}`)).join('') }, /200 entries/],
+    [{ toml: OAUTH.replace('"secret"', '"."') }, /not a regular file/],
+    [{ toml: OAUTH.replace('"secret"', '"secrets/.hidden"'), 'secrets/.hidden': 'hunter2' }, /is in secrets_dir/],
+    [{ secret: 'x'.repeat(SMALL_FILE_BYTES_MAX + 1) }, /client_secret_file is larger than/],
+    [{ secret: '"hunter2"' }, /without quotation marks/],
+    [{ secret: 'hunter\u200b2' }, /invisible character/],
     [{ secret: 'hunter2\nhunter3' }, /one line/],
     [{ toml: formatCertificateEntry(`${ORIGIN}/hunter2`) }, /has a path/],
     [{ toml: formatCertificateEntry('https://*.example') }, /wildcards/],

@@ -234,6 +234,23 @@ test('a failed token request names its cause, and is remembered for five seconds
   assert.deepEqual(counts, { login: cases.length, target: 0 });
 });
 
+test('the error of a token endpoint is cut, and quotes neither the Basic header nor a token (I11)', async (t) => {
+  const { send, clock, replies, login } = await setUp(t);
+  await send();
+  for (const [body, quoted] of [
+    [{ error: login.received[0]?.headers.authorization }, `Basic ${REFERENCE}`],
+    [{ error: 'issued-1-value is active' }, `${REFERENCE} is active`],
+    [{ access_token: 'never-used' }, `{"access_token":"${REFERENCE}"}`],
+    [{ error: 'x'.repeat(301) }, 'x'.repeat(300)],
+  ] as const) {
+    clock.pass(100_000);
+    replies.login = respond(400, JSON.stringify(body));
+    const outcome = await send();
+    assert.ok(outcome.kind === 'error');
+    assert.equal(outcome.detail.split('status 400: ')[1], quoted);
+  }
+});
+
 test('attempts that wait for a hanging token endpoint hold no slot, and fail after 20 seconds', async (t) => {
   const { run, clock, replies, counts } = await setUp(t, {}, 1);
   replies.login = hang;
@@ -259,6 +276,63 @@ for (const change of ['expires', 'is withdrawn'])
     assert.deepEqual(await outcomes, [200, change === 'expires' ? 200 : 'secret_missing']);
     if (change === 'expires') assert.equal(lastToken(), 'Bearer issued-2-value');
   });
+
+/** Starts an attempt behind another in the only slot. `release` ends that one, and returns the queued one's outcome. */
+async function setUpQueued(t: TestContext, changes: Partial<OutgoingRequest> = {}) {
+  const context = await setUp(t, {}, 1);
+  const { run, replies } = context;
+  const held = Promise.withResolvers<ServerResponse>();
+  replies.target = held.resolve;
+  const first = run();
+  const response = await held.promise;
+  const queued = run(changes);
+  replies.target = respond(200);
+  const release = (status = 200) => {
+    response.writeHead(status).end();
+    return first.then(() => queued);
+  };
+  return { ...context, release };
+}
+
+test('a queued attempt is not sent once its origin has a certificate of another namespace', async (t) => {
+  const { release, current, client, counts, target } = await setUpQueued(t, { headers: {} });
+  const certificate = { context: createSecureContext(), digest: '', expiresAtMs: 0, warnAtMs: 0 };
+  const scope = { name: 'bank', origins: client.origins, namespaces: ['bank'] };
+  current.certificates.set(new URL(target.url).origin, { ...certificate, ...scope });
+  assert.deepEqual([await release(), counts.target], ['secret_missing', 1]);
+});
+
+test('a queued attempt does not use the token of a client that has been replaced', async (t) => {
+  const { release, current, client, lastToken } = await setUpQueued(t);
+  current.oauth2.set('billing', { ...client, clientId: 'other' });
+  assert.deepEqual([await release(), lastToken()], [200, 'Bearer issued-2-value']);
+});
+
+test('a queued at_most_once attempt does not use a token that has just been rejected', async (t) => {
+  const { release, clock, lastToken } = await setUpQueued(t, { atMostOnce: true });
+  clock.stall(10_001);
+  assert.deepEqual([await release(401), lastToken()], [200, 'Bearer issued-2-value']);
+});
+
+test('an attempt is not sent if it is stopped while it waits for a token', async (t) => {
+  for (const cause of ['cancel', 'withhold', 'lost lease'] as const) {
+    const { sender, target, counts } = await setUp(t);
+    const request = createCallbackRequest(target.url, { namespace: 'finance', headers: HEADERS });
+    const outcome = Promise.withResolvers<CallbackOutcome>();
+    sender.send(request, () => cause !== 'lost lease', outcome.resolve);
+    if (cause !== 'lost lease') sender[cause](request.key);
+    assert.deepEqual([(await outcome.promise).kind, counts.target], ['withheld', 0], cause);
+  }
+});
+
+test('the last three tokens of a client are kept for redaction', async (t) => {
+  const { run, clock, sender } = await setUp(t);
+  for (let count = 0; count < 4; count += 1) {
+    clock.pass(100_000);
+    await run();
+  }
+  assert.deepEqual(sender.tokens?.listRecent('billing'), ['issued-4-value', 'issued-3-value', 'issued-2-value']);
+});
 
 test('a 401 on a route that has worked replaces a token that is over ten seconds old, and allows one retry', async (t) => {
   const { run, clock, replies, counts, lastToken } = await setUp(t);

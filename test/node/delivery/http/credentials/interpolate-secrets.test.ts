@@ -24,7 +24,7 @@ const SECRETS: SecretStore = {
 };
 const expandReferences = (text: string): string => text.replaceAll('<', '$' + '{secret:').replaceAll('>', '}');
 
-function prepareRequest(template: string) {
+function prepareRequest(template: string, changes: object = {}, secrets: SecretStore = SECRETS) {
   const url = expandReferences(template);
   const parsed = parseCallbackUrl(url);
   assert.ok(parsed.ok, url);
@@ -33,7 +33,7 @@ function prepareRequest(template: string) {
     ...{ url, headers: {}, body: null, atMostOnce: false, timeoutMs: 1 },
   } as const;
   assert.equal(needsSecrets(request), url.includes('{'));
-  return interpolateAndSign(request, parsed.value.path, 0, 'test', SECRETS);
+  return interpolateAndSign({ ...request, ...changes }, parsed.value.path, 0, 'test', secrets);
 }
 
 const pathOf = (template: string): string => {
@@ -74,4 +74,16 @@ test('a URL secret that the target echoes in its response is replaced with the s
         echoed,
       );
   }
+});
+
+test('a request uses the secrets of its namespace, and its signing key and report token are redacted too', () => {
+  const key = Buffer.alloc(32, 7).toString('base64');
+  const secrets: SecretStore = { read: (_, namespace) => (namespace === 'shop' ? ok([key]) : refused('not shared')) };
+  const changes = { namespace: 'shop', signature: 'signing', report: { token: 'token-for-reports', url: null } };
+  const prepared = prepareRequest('https://a.example/', changes, secrets);
+  assert.ok(prepared.ok);
+  assert.equal(
+    redactSecrets(`${key} token-for-reports`, prepared.value.exposed),
+    expandReferences('<signing> <xcron-report-token>'),
+  );
 });

@@ -67,6 +67,16 @@ describe('reading secrets', () => {
     assert.deepEqual(secrets.read('billing-key'), { ok: true, value: ['from a file'] });
   });
 
+  test('a namespace reads its own secret, and learns nothing about those of another, even from the cache', (t) => {
+    const { secrets, directory, write } = createSecretsFixture(t);
+    mkdirSync(join(directory, 'shop'));
+    for (const name of ['key', 'shop/key', 'shop/own']) write(name, name);
+    assert.deepEqual(secrets.read('key', 'shop'), { ok: true, value: ['shop/key'] });
+    assert.deepEqual(secrets.read('key', 'sales'), { ok: true, value: ['key'] });
+    assert.match(errorOf(secrets, 'own'), /belongs to a namespace/);
+    for (const name of ['own', 'shop']) assert.match(JSON.stringify(secrets.read(name, 'sales')), /does not exist/);
+  });
+
   test('an empty, oversized or badly named secret gets a specific error message', (t) => {
     const { secrets, directory, write } = createSecretsFixture(t);
     write('empty', '\n\n');
