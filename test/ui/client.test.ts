@@ -33,6 +33,16 @@ describe('the dashboard API client', () => {
     assert.deepEqual([...new Headers(requests[0]?.init.headers)], [['xcron-token', 'secret']]);
   });
 
+  test('the API client sends xcron-token even before sign-in, and never lets it follow a redirect', async () => {
+    const challenge = { status: 401, headers: { 'www-authenticate': 'Bearer realm="xcron"' } };
+    const { client, requests } = clientOf(() => new Response('', challenge));
+    await client.get('v1/tasks');
+    assert.deepEqual(
+      requests.map(({ init }) => [new Headers(init.headers).get('xcron-token'), init.redirect, init.cache]),
+      [['', 'manual', 'no-store']],
+    );
+  });
+
   test('the API client sends a request body unchanged', async () => {
     const { client, requests } = clientOf(() => json(201, {}));
     await client.send('POST', 'v1/tasks', { body: '{"callback":{"body":1.0}}' });
