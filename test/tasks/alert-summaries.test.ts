@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../../src/sim/random.ts';
 import { FAILURE_SUMMARY_DELAY_MS } from '../../src/tasks/notifications/group-summary.ts';
+import { SummaryContent } from '../../src/tasks/notifications/summary-content.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 import { CHAT, GroupScenario, jobOf } from './group-scenario.ts';
@@ -67,6 +68,87 @@ test('a summary that a service cuts names the list', () => {
     400,
   );
   assert.match(given.bodies[5].text.content, /xcron task list.*…/s);
+});
+
+/** Fails six tasks, which leaves an open summary in every format that has summaries. */
+function startStorm(fields: object): Schedules {
+  const given = new Schedules();
+  for (let task = 0; task < 6; task += 1) given.fail(fields);
+  return given;
+}
+
+for (const format of ['teams', 'chat'] as const) {
+  const onFailure = { ...CHAT, format };
+
+  test(`a ${format} summary does not take the alerts of another recipient, or those of the node`, () => {
+    for (const other of [
+      { onFailure: { ...onFailure, url: `${CHAT.url}/2` } },
+      { onFailure: { ...onFailure, format: format === 'chat' ? 'discord' : 'wecom' } },
+      { onFailure: { ...onFailure, headers: { to: 'b' } } },
+      { onFailure, signature: 'other' },
+      { onFailure: null },
+    ] as const) {
+      const given = startStorm({ onFailure });
+      given.common = onFailure;
+      assert.equal(given.fail(other).notifications.at(-1)?.nextAtMs, given.nowMs, JSON.stringify(other));
+    }
+  });
+
+  test(`a ${format} alert is sent at once after a quiet period, or after the clock has stepped back`, () => {
+    for (const stepMs of [2 * FAILURE_SUMMARY_DELAY_MS, -FAILURE_SUMMARY_DELAY_MS]) {
+      const given = startStorm({ onFailure }).after(stepMs).fail({ onFailure });
+      assert.equal(given.notifications.at(-1)?.nextAtMs, given.nowMs, `after ${stepMs} ms`);
+    }
+  });
+}
+
+test('a continuing storm sends one summary every five minutes, and no further single messages', () => {
+  const given = startStorm(HTTP);
+  for (let round = 1; round <= 3; round += 1) {
+    const { notifications, nowMs } = given.after(FAILURE_SUMMARY_DELAY_MS).fail(HTTP);
+    assert.equal(notifications.length, 6 + round);
+    assert.equal(notifications.at(-1)?.nextAtMs, nowMs + FAILURE_SUMMARY_DELAY_MS);
+  }
+});
+
+test('the signatures of tasks do not multiply the mails to one address', () => {
+  assert.equal(startStorm(HTTP).fail({ ...HTTP, signature: 'other' }).notifications.length, 6);
+});
+
+test('a repeated result uses up no single message, and counts once in a summary', () => {
+  const given = new Schedules();
+  for (let task = 0; task < 8; task += 1) {
+    const id = given.start(HTTP);
+    assert.deepEqual(given.commit(given.decideFailure(id), given.decideFailure(id)), [true, false]);
+  }
+  assert.match(given.texts[5], /^3 more task failures/);
+});
+
+test('the schedules of two jobs, or of two namespaces, do not share a chat summary', () => {
+  const given = new Schedules();
+  given.common = CHAT;
+  const keyed = (key: string) => ({ key, schedule: '* * * * *', onFailure: null });
+  const ids = [...Array(6).fill({}), jobOf('invoice'), { namespace: 'other' }].map((fields, at) =>
+    given.start({ ...keyed(`k${at}`), ...fields }),
+  );
+  given.endAll(ids, 400);
+  assert.equal(given.notifications.length, 8);
+});
+
+test('a summary tracks 200 schedules, of which recoveries can take only half', () => {
+  const content = new SummaryContent();
+  const add = (kind: 'failure' | 'recovery', at: number) => {
+    const event = { kind, scheduleId: String(at) as TaskId, name: `s${at}`, atMs: 0 };
+    content.add(event);
+    return content.toLines(event);
+  };
+  for (let at = 0; at < 200; at += 1) add('recovery', at);
+  for (let at = 200; at < 300; at += 1) {
+    assert.equal(add('failure', at).schedules[0]?.name, `s${at}`);
+    add('recovery', at);
+  }
+  const { schedules, hasMoreSchedules, counts } = add('failure', 300);
+  assert.deepEqual([schedules[0]?.name, schedules.length, hasMoreSchedules, counts.failure], ['s0', 20, true, 101]);
 });
 
 for (const recipient of [MAIL, { ...CHAT, recovered: true }])
