@@ -20,6 +20,7 @@ export const PAGES = {
       'src/trace',
       'src/sim',
       'src/lib/base',
+      'src/lib/collections',
       'src/lib/text',
     ],
     'ops/tools/standalone-page.ts',
