@@ -4,19 +4,12 @@ import type { DeliveryGuarantee } from '../../../../tasks/fields/choices.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { FAILURES_GROUPED_MAX } from '../../limits.ts';
-import {
-  buildPageQuerySchema,
-  decodeDeadLetterCursor,
-  EXECUTION_PAGE_LIMITS,
-  encodeDeadLetterCursor,
-  parsePageQuery,
-} from '../../requests/pagination.ts';
-import { parseConsistency } from '../../requests/shared-parameters.ts';
+import { buildPageQuerySchema, EXECUTION_PAGE_LIMITS, encodeDeadLetterCursor } from '../../requests/pagination.ts';
 import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { failureCausesSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
-import { FAILURE_FILTER_PARAMETERS, formatFailureReason, parseFailureRange, scanFailures } from './failure-filter.ts';
+import { FAILURE_FILTER_PARAMETERS, formatFailureReason, scanFailures } from './failure-filter.ts';
 
 /** Dead letters grouped by target, job type, reason and error type, so that one outage or bug appears as one row. */
 
@@ -54,36 +47,24 @@ export const failureCausesRoute = defineRoute({
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: failureCausesSchema },
   errors: ['cursor_refused'],
-  async handle({ query, signal }, { node }) {
-    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
-    if (!page.ok) return page.error;
-    const range = parseFailureRange(query);
-    if (!range.ok) return range.error;
-    const { limit, after } = page.value;
+  async handle(request, { node }) {
     const causes = new Map<string, Cause>();
     const retriable: Readonly<Record<DeliveryGuarantee, RunCounter>> = {
       at_least_once: createRunCounter(),
       at_most_once: createRunCounter(),
     };
-    const next = await scanFailures(node, {
-      filter: query,
-      range: range.value,
-      after,
-      consistency: parseConsistency(query),
-      signal,
-      visit(failure, task) {
-        const { target, job: jobType } = destinationOf(task.definition);
-        const job = jobType?.name;
-        const name = JSON.stringify([target, job, formatFailureReason(failure), failure.errorType]);
-        const existing = causes.get(name);
-        if (existing === undefined && causes.size === limit) return false;
-        const cause = existing ?? { ...createRunCounter(), target, job, newest: failure, firstAtMs: failure.endedAtMs };
-        causes.set(name, cause);
-        countRun(cause, task.taskId);
-        cause.firstAtMs = failure.endedAtMs;
-        if (mayBeRetried(task)) countRun(retriable[task.definition.delivery], task.taskId);
-        return true;
-      },
+    const next = await scanFailures(node, request, (failure, task, limit) => {
+      const { target, job: jobType } = destinationOf(task.definition);
+      const job = jobType?.name;
+      const name = JSON.stringify([target, job, formatFailureReason(failure), failure.errorType]);
+      const existing = causes.get(name);
+      if (existing === undefined && causes.size === limit) return false;
+      const cause = existing ?? { ...createRunCounter(), target, job, newest: failure, firstAtMs: failure.endedAtMs };
+      causes.set(name, cause);
+      countRun(cause, task.taskId);
+      cause.firstAtMs = failure.endedAtMs;
+      if (mayBeRetried(task)) countRun(retriable[task.definition.delivery], task.taskId);
+      return true;
     });
     if (!next.ok) return next.error;
     const items = [...causes.values()].map(toCauseJson);

@@ -1,7 +1,6 @@
 import { Type } from 'typebox';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import type { SchedulerNode } from '../../../../node/api.ts';
-import type { Consistency } from '../../../../node/service/reads/dispatcher.ts';
 import type { DeadLetter, RunFailure } from '../../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget, resolveCallbackUrl } from '../../../../tasks/callbacks/receiver.ts';
@@ -14,10 +13,13 @@ import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';
 import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX } from '../../limits.ts';
+import { decodeDeadLetterCursor, EXECUTION_PAGE_LIMITS, parsePageQuery } from '../../requests/pagination.ts';
 import { NAME_FILTER_PARAMETERS } from '../../requests/run-filter-parameters.ts';
+import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
 import { enumSchema, instantSchema } from '../../requests/task-schema.ts';
 import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import type { ApiRequest } from '../../route.ts';
 
 /** The filter for dead letters (permanently failed runs), shared by the list routes and the bulk retry. */
 
@@ -99,19 +101,11 @@ export function parseFailureRange({
   return ok({ fromMs: fromMs ?? 0, below });
 }
 
-interface FailureScanOptions {
-  readonly filter: FailureFilter;
-  readonly range: FailureRange;
-  /** The position at which the previous page ended. */
-  readonly after: DeadLetter | null;
-  readonly consistency: Consistency;
-  readonly signal: AbortSignal | undefined;
-  /**
-   * Called for each matching run, newest first. Returns false if the page is full; the next page then starts with this
-   * run.
-   */
-  readonly visit: (failure: RunFailure, task: TaskSummary) => boolean;
-}
+/**
+ * Called for each matching run, newest first. Returns false if the page is full with `limit` items; the next page then
+ * starts with this run.
+ */
+type FailureVisitor = (failure: RunFailure, task: TaskSummary, limit: number) => boolean;
 
 /**
  * Scans up to `FAILURES_GROUPED_MAX` dead letters. Resolves to the position of the next page, or to null after the last
@@ -119,20 +113,27 @@ interface FailureScanOptions {
  */
 export async function scanFailures(
   node: SchedulerNode,
-  { filter, range, after, consistency, signal, visit }: FailureScanOptions,
+  { query, signal }: Pick<ApiRequest, 'query' | 'signal'>,
+  visit: FailureVisitor,
 ): Promise<Result<DeadLetter | null, ApiError>> {
-  let below = after ?? range.below;
+  const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
+  if (!page.ok) return page;
+  const range = parseFailureRange(query);
+  if (!range.ok) return range;
+  const { limit, after } = page.value;
+  const consistency = parseConsistency(query);
+  let below = after ?? range.value.below;
   for (let scanned = 0; scanned < FAILURES_GROUPED_MAX; scanned += FAILURES_BATCH_SIZE) {
     const read = await node.read('failures', { after: below, limit: FAILURES_BATCH_SIZE }, { consistency, signal });
     if (!read.ok) return refused(unavailableError(read.reason, read.retryAfterMs));
     const { rows, through } = read.value;
     for (const { row: failure, task } of rows) {
-      if (failure.endedAtMs < range.fromMs) return ok(null);
-      if (matchesLastAttempt(filter, failure) && matchesFailureFilter(task, filter) && !visit(failure, task))
+      if (failure.endedAtMs < range.value.fromMs) return ok(null);
+      if (matchesLastAttempt(query, failure) && matchesFailureFilter(task, query) && !visit(failure, task, limit))
         return ok(below);
       below = failure;
     }
-    if (through === null || through.endedAtMs < range.fromMs) return ok(null);
+    if (through === null || through.endedAtMs < range.value.fromMs) return ok(null);
     below = through;
   }
   return ok(below);

@@ -105,30 +105,18 @@ const listFailureGroups = defineRoute({
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, FAILURE_FILTER_PARAMETERS),
   success: { status: 200, description: 'One page.', schema: groupPageSchema },
   errors: ['cursor_refused'],
-  async handle({ query, signal }, { node }) {
-    const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
-    if (!page.ok) return page.error;
-    const range = parseFailureRange(query);
-    if (!range.ok) return range.error;
-    const { limit, after } = page.value;
+  async handle(request, { node }) {
     const groups = new Map<string, FailureGroup>();
-    const next = await scanFailures(node, {
-      filter: query,
-      range: range.value,
-      after,
-      consistency: parseConsistency(query),
-      signal,
-      visit(failure, task) {
-        const key = `${failure.taskId} ${formatFailureReason(failure)} ${failure.errorType ?? ''}`;
-        const existing = groups.get(key);
-        if (existing === undefined && groups.size === limit) return false;
-        if (existing === undefined) groups.set(key, { task, newest: failure, count: 1, firstAtMs: failure.endedAtMs });
-        else {
-          existing.count += 1;
-          existing.firstAtMs = failure.endedAtMs;
-        }
-        return true;
-      },
+    const next = await scanFailures(node, request, (failure, task, limit) => {
+      const key = `${failure.taskId} ${formatFailureReason(failure)} ${failure.errorType ?? ''}`;
+      const existing = groups.get(key);
+      if (existing === undefined && groups.size === limit) return false;
+      if (existing === undefined) groups.set(key, { task, newest: failure, count: 1, firstAtMs: failure.endedAtMs });
+      else {
+        existing.count += 1;
+        existing.firstAtMs = failure.endedAtMs;
+      }
+      return true;
     });
     if (!next.ok) return next.error;
     const items = await Promise.all([...groups.values()].map((group) => groupJson(node, group)));
