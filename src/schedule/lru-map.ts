@@ -1,3 +1,5 @@
+import { setBounded } from '../lib/collections/recent-map.ts';
+
 /**
  * An LRU cache: a map with a maximum size that evicts the least recently used entries. Use it only where an evicted
  * entry costs time but never changes a result.
@@ -19,13 +21,7 @@ export function createLruMap<K, V extends object | number | string>(entriesMax: 
       }
       return value;
     },
-    set(key, value) {
-      if (entries.size >= entriesMax && !entries.has(key)) {
-        const oldest = entries.keys().next();
-        if (!oldest.done) entries.delete(oldest.value);
-      }
-      entries.set(key, value);
-    },
+    set: (key, value) => setBounded(entries, key, value, entriesMax),
     get size() {
       return entries.size;
     },

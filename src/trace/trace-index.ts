@@ -1,3 +1,4 @@
+import { setNewest } from '../lib/collections/recent-map.ts';
 import type { Precondition } from '../tasks/log/entry.ts';
 import type { GapRecord, StepRecord, TracedEntry, TracedRole, TraceHeader, TraceRecord } from './format.ts';
 
@@ -135,9 +136,7 @@ export class TraceIndex {
     let written = this.#written.get(index);
     if (written === undefined) {
       written = { byNode: new Map(), dataByTerm: new Map() };
-      this.#written.set(index, written);
-      const [oldest = index] = this.#written.keys();
-      if (this.#written.size > UNCOMMITTED_MAX) this.#written.delete(oldest);
+      setNewest(this.#written, index, written, UNCOMMITTED_MAX);
     }
     return written;
   }

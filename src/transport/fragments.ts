@@ -1,3 +1,4 @@
+import { setNewest } from '../lib/collections/recent-map.ts';
 import { FRAME_BYTES_MAX, PARTIAL_FRAMES_MAX } from './limits.ts';
 
 /**
@@ -64,12 +65,6 @@ export class FrameReassembler {
   #startFrame(subject: string, partial: PartialFrame): void {
     this.#partial.delete(subject);
     if (partial.totalBytes > FRAME_BYTES_MAX) return;
-    if (this.#partial.size >= PARTIAL_FRAMES_MAX) {
-      for (const oldest of this.#partial.keys()) {
-        this.#partial.delete(oldest);
-        break;
-      }
-    }
-    this.#partial.set(subject, partial);
+    setNewest(this.#partial, subject, partial, PARTIAL_FRAMES_MAX);
   }
 }

@@ -1,3 +1,4 @@
+import { setNewest } from '../lib/collections/recent-map.ts';
 import type { ClusterId, InstanceId, MemberId } from '../raft/types.ts';
 import { isRecord, isWithinDepthLimit, parseOrigin, unpackBatch } from './batch-codec.ts';
 import type { DropCause } from './counts.ts';
@@ -117,16 +118,8 @@ class StaleMessageFilter {
    */
   recordIfNew(from: MemberId, { incarnation, number }: MessagePosition): MessagePosition | null {
     const last = this.#last.get(from);
-    if (last !== undefined) {
-      if (!isLaterPosition({ incarnation, number }, last)) return last;
-      this.#last.delete(from);
-    } else if (this.#last.size >= TRACKED_SENDERS_MAX) {
-      for (const oldest of this.#last.keys()) {
-        this.#last.delete(oldest);
-        break;
-      }
-    }
-    this.#last.set(from, { incarnation, number });
+    if (last !== undefined && !isLaterPosition({ incarnation, number }, last)) return last;
+    setNewest(this.#last, from, { incarnation, number }, TRACKED_SENDERS_MAX);
     return null;
   }
 }

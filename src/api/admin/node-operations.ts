@@ -1,4 +1,5 @@
 import { type TObject, type TProperties, Type } from 'typebox';
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../../node/service/limits.ts';
 import type { AdminOperationOutcome, ClusterOperation } from '../../tasks/cluster/operation.ts';
@@ -110,11 +111,7 @@ function runIdempotently({ node, requestId }: AdminContext, work: () => Promise<
   const cached = cache.get(requestId);
   if (cached !== undefined) return cached;
   const outcome = work();
-  cache.set(requestId, outcome);
-  for (const oldest of cache.keys()) {
-    if (cache.size <= NODE_REQUEST_CACHE_SIZE) break;
-    cache.delete(oldest);
-  }
+  setNewest(cache, requestId, outcome, NODE_REQUEST_CACHE_SIZE);
   return outcome;
 }
 

@@ -2,6 +2,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, RequestListener, ServerRespo
 import type { AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { describeListenError, formatHttpUrl } from '../../server/config/listen-address.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -243,7 +244,7 @@ const formatCallbackJson = (received: ReceivedCallback): string =>
   });
 
 function createCallbackStats() {
-  const executions = new Set<string>();
+  const executions = new Map<string, true>();
   let callbacks = 0;
   let repeated = 0;
   let maxLatenessMs: number | null = null;
@@ -253,12 +254,7 @@ function createCallbackStats() {
       if (latenessMs !== null) maxLatenessMs = Math.max(maxLatenessMs ?? latenessMs, latenessMs);
       if (execution === '') return;
       if (executions.has(execution)) repeated += 1;
-      executions.add(execution);
-      if (executions.size > TRACKED_EXECUTIONS_MAX)
-        for (const oldest of executions.values()) {
-          executions.delete(oldest);
-          break;
-        }
+      else setNewest(executions, execution, true, TRACKED_EXECUTIONS_MAX);
     },
     print(terminal: Terminal): void {
       const latest = maxLatenessMs === null ? '' : ` · max lateness ${maxLatenessMs} ms`;

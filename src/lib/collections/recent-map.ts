@@ -6,3 +6,9 @@ export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: numbe
   const [oldest] = map.keys();
   if (oldest !== undefined) map.delete(oldest);
 }
+
+/** Like `setNewest`, but an existing entry keeps its position. */
+export function setBounded<K, V>(map: Map<K, V>, key: K, value: V, sizeMax: number): void {
+  if (map.has(key)) map.set(key, value);
+  else setNewest(map, key, value, sizeMax);
+}

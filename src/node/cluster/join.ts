@@ -1,4 +1,5 @@
 import type { Timer } from '../../lib/base/clock.ts';
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import { greetingOf, type JoinIntent, memberToAdmit, parseDiscoveryMessage } from '../../raft/bootstrap.ts';
 import { isRecentlyActive } from '../../raft/progress.ts';
 import { memberIdOf } from '../../raft/quorum.ts';
@@ -83,10 +84,7 @@ export class JoinHandler {
   #handleChallenge(nodeId: NodeId, challenge: string | undefined): void {
     if (challenge === undefined || this.#challenges.get(nodeId) === challenge) return;
     if (!this.#mayRequestJoin()) return;
-    this.#challenges.delete(nodeId);
-    for (const oldest of this.#challenges.keys())
-      if (this.#challenges.size >= CACHED_JOIN_CHALLENGES_MAX) this.#challenges.delete(oldest);
-    this.#challenges.set(nodeId, challenge);
+    setNewest(this.#challenges, nodeId, challenge, CACHED_JOIN_CHALLENGES_MAX);
     this.#requestJoin();
   }
 

@@ -1,3 +1,4 @@
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import { type JoinIntent, type MemberMessage, parseDiscoveryMessage } from '../../raft/bootstrap.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import { extractNodeId, type LogIndex, type MemberId, type NodeId } from '../../raft/types.ts';
@@ -83,11 +84,9 @@ export class MembershipMonitor {
     const { nodeId, clusterId, view } = message;
     const atMs = clock.monotonicMs();
     this.#foreignNodes.delete(nodeId);
-    if (clusterId !== identity.clusterId) {
-      const [oldest] = this.#foreignNodes.keys();
-      if (oldest !== undefined && this.#foreignNodes.size >= FOREIGN_NODES_MAX) this.#foreignNodes.delete(oldest);
-      this.#foreignNodes.set(nodeId, { atMs, isLeader: view?.isLeader === true });
-    } else if (view?.isLeader === true) this.#leaderView = { ...view, atMs };
+    if (clusterId !== identity.clusterId)
+      setNewest(this.#foreignNodes, nodeId, { atMs, isLeader: view?.isLeader === true }, FOREIGN_NODES_MAX);
+    else if (view?.isLeader === true) this.#leaderView = { ...view, atMs };
     this.#report();
   }
 

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import type { Clock } from '../../lib/base/clock.ts';
+import { setBounded } from '../../lib/collections/recent-map.ts';
 import type { ClaimHolder } from '../../tasks/evolve/event.ts';
 import type { SharedLimits } from './limiters/shared-limits.ts';
 import type { SlotUsage } from './limiters/slot-usage.ts';
@@ -82,9 +83,8 @@ export class SenderAssigner {
     if (!isCutOff || this.senderOf(key)?.nodeId !== nodeId) return;
     const { nodeIds } = senders;
     const next = nodeIds[(nodeIds.indexOf(nodeId) + 1) % nodeIds.length] ?? nodeId;
-    const [oldest] = this.#detours.keys();
-    if (oldest !== undefined && this.#detours.size >= BREAKERS_MAX) this.#detours.delete(oldest);
-    this.#detours.set(limit ?? key.target, { nodeId: next, untilMs: clock.monotonicMs() + DETOUR_MS });
+    const detour = { nodeId: next, untilMs: clock.monotonicMs() + DETOUR_MS };
+    setBounded(this.#detours, limit ?? key.target, detour, BREAKERS_MAX);
   }
 
   /** Makes the leader the substitute sender of a target, because its probe has reached it. */

@@ -1,10 +1,11 @@
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import type { ApplyResult, EntryContent } from '../log/entry.ts';
 import type { TaskId } from '../task.ts';
 import {
+  FAILURE_GROUPS_MAX,
   FAILURE_SUMMARY_DELAY_MS,
   type FailureSummary,
   formatEndKey,
-  keepRecentGroup,
   type RunEnd,
 } from './group-summary.ts';
 import { RecipientGroups } from './recipient-groups.ts';
@@ -58,7 +59,8 @@ export class FailureGroups {
     // The clock may have stepped in either direction.
     const isCurrent = known !== undefined && Math.abs(nowMs - (known.messageAtMs ?? nowMs)) <= FAILURE_SUMMARY_DELAY_MS;
     const group = isCurrent ? known : { sinceMs: nowMs, count: 0, messageAtMs: null, summaryId: null };
-    return keepRecentGroup(this.#groups, key, group);
+    setNewest(this.#groups, key, group, FAILURE_GROUPS_MAX);
+    return group;
   }
 
   /** Takes back the failures whose decisions were rejected. The leader decides them again. */

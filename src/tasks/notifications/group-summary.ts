@@ -23,11 +23,3 @@ export type RunEnd = Pick<AttemptRef, 'taskId' | 'run'> & { readonly type: strin
 
 /** Several runs of a schedule can end at once. */
 export const formatEndKey = ({ type, taskId, run }: RunEnd): string => `${type} ${taskId} ${run}`;
-
-/** Stores a group as the most recently used one, and evicts the least recently used one beyond the limit. */
-export function keepRecentGroup<G>(groups: Map<string, G>, key: string, group: G): G {
-  groups.delete(key);
-  groups.set(key, group);
-  if (groups.size > FAILURE_GROUPS_MAX) groups.delete(groups.keys().next().value ?? key);
-  return group;
-}

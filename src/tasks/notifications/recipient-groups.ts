@@ -1,11 +1,12 @@
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import type { WaitingTold } from '../evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../log/entry.ts';
 import type { TaskId } from '../task.ts';
 import {
+  FAILURE_GROUPS_MAX,
   FAILURE_SUMMARY_DELAY_MS,
   type FailureSummary,
   formatEndKey,
-  keepRecentGroup,
   type RunEnd,
 } from './group-summary.ts';
 import { isRunEndEvent } from './run-end.ts';
@@ -87,7 +88,9 @@ export class RecipientGroups {
   #open(key: string, nowMs: number): Group {
     const known = this.#groups.get(key);
     const hasExpired = known === undefined || Math.abs(nowMs - known.atMs) > FAILURE_SUMMARY_DELAY_MS;
-    return keepRecentGroup(this.#groups, key, hasExpired ? { atMs: nowMs, singleMessages: 0, summary: null } : known);
+    const group = hasExpired ? { atMs: nowMs, singleMessages: 0, summary: null } : known;
+    setNewest(this.#groups, key, group, FAILURE_GROUPS_MAX);
+    return group;
   }
 
   #track(taskId: TaskId, end: Reported, added: UnappliedEnd): void {

@@ -1,4 +1,5 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import { isBackNavigation } from '../components/scroll-position.ts';
 import type { ApiClient, QueryParams, ResponseParser } from './client.ts';
 import { toQueryString } from './client.ts';
@@ -29,13 +30,6 @@ const cache = new Map<string, unknown>();
 
 /** Clears the response cache, because the next user to sign in may have different permissions. */
 export const clearResponseCache = (): void => cache.clear();
-
-function cacheResponse(url: string, value: unknown): void {
-  cache.delete(url);
-  cache.set(url, value);
-  const [oldest] = cache.keys();
-  if (cache.size > CACHE_ENTRIES_MAX && oldest !== undefined) cache.delete(oldest);
-}
 
 /**
  * Fetches when the path or query changes, and then polls at the given interval while the page is visible. `read` must
@@ -68,7 +62,7 @@ export function useFetch<T>(
       const result = await client.get<T>(url, {}, controller.signal, read);
       isInFlight = false;
       if (controller.signal.aborted) return;
-      if (result.ok) cacheResponse(url, result.value);
+      if (result.ok) setNewest(cache, url, result.value, CACHE_ENTRIES_MAX);
       setState((before) =>
         result.ok
           ? { value: result.value, problem: null, url }

@@ -1,3 +1,5 @@
+import { setBounded } from '../../lib/collections/recent-map.ts';
+
 /**
  * Scroll restoration: saves the scroll position of each history entry, so that back navigation returns to it. The
  * browser's own restoration does not work, because a page's content loads after its URL changes.
@@ -22,7 +24,8 @@ const idOf = (state: unknown): string | null =>
 export function trackScrollPositions(): void {
   history.scrollRestoration = 'manual';
   // While a restore is pending, scroll events come from content changes and are not saved.
-  addEventListener('scroll', () => pending === null && positions.set(current, scrollY), { passive: true });
+  const savePosition = () => pending === null && setBounded(positions, current, scrollY, POSITIONS_MAX);
+  addEventListener('scroll', savePosition, { passive: true });
   for (const type of ['wheel', 'touchmove', 'pointerdown', 'keydown'])
     addEventListener(type, cancelRestore, { passive: true });
   new ResizeObserver(restoreScrollPosition).observe(document.body);
@@ -48,8 +51,6 @@ export function handleUrlChange(): void {
   visits += 1;
   current = `${Date.now()}-${visits}`;
   history.replaceState({ visit: current }, '');
-  const [oldest] = positions.keys();
-  if (positions.size > POSITIONS_MAX && oldest !== undefined) positions.delete(oldest);
 }
 
 /** Call this after the new page has rendered. Its content may still be loading. */

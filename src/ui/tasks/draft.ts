@@ -1,3 +1,4 @@
+import { setNewest } from '../../lib/collections/recent-map.ts';
 import type { TaskForm } from './task-form.ts';
 
 /** The unsaved input of a task form, and the task values that the form started with. */
@@ -17,10 +18,8 @@ const drafts = new Map<string, TaskDraft>();
 export const loadDraft = (formKey: string): TaskDraft | undefined => drafts.get(formKey);
 
 export function saveDraft(formKey: string, draft: TaskDraft | null): void {
-  drafts.delete(formKey);
-  if (draft !== null) drafts.set(formKey, draft);
-  const [oldest] = drafts.keys();
-  if (drafts.size > DRAFTS_MAX && oldest !== undefined) drafts.delete(oldest);
+  if (draft === null) drafts.delete(formKey);
+  else setNewest(drafts, formKey, draft, DRAFTS_MAX);
 }
 
 /** Discards all drafts, because another user may sign in. */

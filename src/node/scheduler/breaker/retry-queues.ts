@@ -1,3 +1,4 @@
+import { setBounded } from '../../../lib/collections/recent-map.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { countAttempts, type Execution } from '../../../tasks/execution.ts';
 import { type BacklogAlert, getBacklogAlert } from '../../../tasks/notifications/notification.ts';
@@ -213,7 +214,7 @@ export class RetryQueues {
     const before = this.#ownFailures.get(key) ?? 0;
     this.#ownFailures.delete(key);
     if (execution.state === 'waiting' && use.wokenAtMs >= (previousAttemptStartMs(execution) ?? nowMs))
-      setBounded(this.#ownFailures, key, before + 1);
+      setBounded(this.#ownFailures, key, before + 1, TRACKED_FAILING_TASKS_MAX);
     const wake = this.#wakes.get(wakeIdOf(use));
     if (wake === undefined) return;
     const didRespond = kind === 'success' || kind === 'response';
@@ -326,15 +327,11 @@ export class RetryQueues {
   ): void {
     const alarm = getBacklogAlert(task.definition, execution !== undefined);
     const scheduledAtMs = execution?.scheduledAtMs ?? position.dueAtMs;
-    if (alarm !== null)
-      setBounded(this.#watched, formatPositionKey(position), {
-        position,
-        alarm,
-        target,
-        scheduledAtMs,
-        waitingSinceMs,
-      });
-    else this.#watched.delete(formatPositionKey(position));
+    if (alarm === null) this.#watched.delete(formatPositionKey(position));
+    else {
+      const entry = { position, alarm, target, scheduledAtMs, waitingSinceMs };
+      setBounded(this.#watched, formatPositionKey(position), entry, TRACKED_FAILING_TASKS_MAX);
+    }
   }
 
   scheduleStallCheck(task: Task, nowMs: number): void {
@@ -350,11 +347,4 @@ function listWakeableQueues(use: NamespaceRouteHealth, by: 'success' | 'operator
 
 function updateOldest(gate: QueueGate, scheduledAtMs: number): void {
   gate.oldestScheduledAtMs = Math.min(gate.waiting > 1 ? gate.oldestScheduledAtMs : scheduledAtMs, scheduledAtMs);
-}
-
-/** Sets a map entry, evicting the oldest one if the map is full. */
-function setBounded<Value>(map: Map<string, Value>, key: string, value: Value): void {
-  const [oldest] = map.size < TRACKED_FAILING_TASKS_MAX || map.has(key) ? [] : map.keys();
-  if (oldest !== undefined) map.delete(oldest);
-  map.set(key, value);
 }

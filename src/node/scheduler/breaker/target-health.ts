@@ -1,3 +1,4 @@
+import { setNewest } from '../../../lib/collections/recent-map.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../../tasks/callbacks/receiver.ts';
 import type { RecordedOutage, StateMeta } from '../../../tasks/entities.ts';
@@ -251,11 +252,8 @@ export class TargetHealthTracker {
     const { taskId, definition } = task;
     const { claimedAtMs = nowMs, nodeId = '' } = execution.attempts.at(-1) ?? {};
     if (kind === 'success') this.#failingTasks.delete(taskId);
-    else if (kind !== 'unreachable' && !this.#failingTasks.has(taskId)) {
-      const [oldest] = this.#failingTasks.size < TRACKED_FAILING_TASKS_MAX ? [] : this.#failingTasks.keys();
-      if (oldest !== undefined) this.#failingTasks.delete(oldest);
-      this.#failingTasks.set(taskId, claimedAtMs);
-    }
+    else if (kind !== 'unreachable' && !this.#failingTasks.has(taskId))
+      setNewest(this.#failingTasks, taskId, claimedAtMs, TRACKED_FAILING_TASKS_MAX);
     const { app, target: origin } = destinationOf(definition);
     if (kind !== 'unreachable') this.#onReached(origin, claimedAtMs, nowMs);
     else if (app === null) this.#onUnreachable(origin, reason, nodeId, claimedAtMs, nowMs);
