@@ -12,7 +12,7 @@ import { AdminService } from './cluster/admin/admin-service.ts';
 import type { Dispatcher } from './delivery/dispatcher.ts';
 import type { SenderTokens } from './delivery/http/sender.ts';
 import type { ProgressTracker } from './delivery/polling/progress-tracker.ts';
-import type { ResultHandler } from './delivery/result-reporter.ts';
+import type { ResultHandler } from './delivery/result-handler.ts';
 import type { NodeDeps } from './dependencies.ts';
 import type { Leader } from './leader/leader.ts';
 import type { MemberActorReader } from './observability/member-actors.ts';

@@ -1,6 +1,6 @@
 import { lastDuePositionAt } from '../store/state/positions.ts';
 import type { Dispatcher } from './delivery/dispatcher.ts';
-import type { ResultHandler } from './delivery/result-reporter.ts';
+import type { ResultHandler } from './delivery/result-handler.ts';
 import type { OutageNotifier } from './leader/outage-notifier.ts';
 import type { Retention } from './leader/retention.ts';
 import type { ServiceRunner } from './leader/service-runner.ts';

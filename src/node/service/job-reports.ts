@@ -12,7 +12,7 @@ import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/
 import { sanitizeHandlerError } from '../delivery/http/responses/handler-error.ts';
 import type { SenderTokens } from '../delivery/http/sender.ts';
 import { verifyReportToken } from '../delivery/report-tokens.ts';
-import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { ResultHandler } from '../delivery/result-handler.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
 import type { Unavailable, UnavailableReason } from '../rpc/outcomes.ts';

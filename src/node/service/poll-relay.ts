@@ -14,7 +14,7 @@ import { EMPTY_SECRET_STORE } from '../delivery/http/credentials/secrets.ts';
 import type { SenderOptions } from '../delivery/http/sender.ts';
 import type { PollServer } from '../delivery/polling/poll-server.ts';
 import { parseLease, verifyLease } from '../delivery/report-tokens.ts';
-import type { ResultHandler } from '../delivery/result-reporter.ts';
+import type { ResultHandler } from '../delivery/result-handler.ts';
 import type { SendLease } from '../delivery/send-lease.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';

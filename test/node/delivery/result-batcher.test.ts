@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RESULT_BATCH_WINDOW_MS } from '../../../src/node/delivery/limits.ts';
-import { ResultBatcher } from '../../../src/node/delivery/result-reporter.ts';
+import { ResultBatcher } from '../../../src/node/delivery/result-batcher.ts';
 import { createSteppedClock } from '../../support/stepped-clock.ts';
 
 function createBatcher() {

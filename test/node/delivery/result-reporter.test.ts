@@ -3,12 +3,8 @@ import { test } from 'node:test';
 import { systemClock } from '../../../src/lib/base/clock.ts';
 import type { InFlightAttempt } from '../../../src/node/delivery/in-flight-attempts.ts';
 import { REPORT_RETRY_MS } from '../../../src/node/delivery/limits.ts';
-import {
-  ResultHandler,
-  type ResultHandlerOptions,
-  ResultReporter,
-  type ResultReporterOptions,
-} from '../../../src/node/delivery/result-reporter.ts';
+import { ResultHandler, type ResultHandlerOptions } from '../../../src/node/delivery/result-handler.ts';
+import { ResultReporter, type ResultReporterOptions } from '../../../src/node/delivery/result-reporter.ts';
 import { PROGRESS_INTERVAL_MAX_MS } from '../../../src/tasks/limits.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { OK_RESPONSE } from '../../support/dispatcher-harness.ts';

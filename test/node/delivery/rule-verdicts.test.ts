@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { toAttemptOutcome } from '../../../src/node/delivery/result-reporter.ts';
+import { toAttemptOutcome } from '../../../src/node/delivery/attempt-outcome.ts';
 import { classifyAttemptEvent } from '../../../src/node/scheduler/breaker/target-health.ts';
 import { diagnoseRuns } from '../../../src/tasks/runs/diagnosis.ts';
 import { decideOutcome, type RuleVerdict } from '../../../src/tasks/runs/outcome.ts';

@@ -13,7 +13,7 @@ import { type LeasedRequest, type PollReply, qualifyPollId, type WorkerPoll } fr
 import type { WorkerProcess } from '../../rpc/worker-status.ts';
 import { OWN_CLAIMS_PAGE_SIZE, SEEN_POLL_IDS_MAX, VERIFIED_LEASES_MAX } from '../limits.ts';
 import { verifyLease } from '../report-tokens.ts';
-import type { ResultHandler } from '../result-reporter.ts';
+import type { ResultHandler } from '../result-handler.ts';
 import { type PollQueue, toAttemptRef, type WaitingPoll } from './poll-queue.ts';
 import { ProgressTracker } from './progress-tracker.ts';
 import { WorkerRegistry } from './worker-registry.ts';
