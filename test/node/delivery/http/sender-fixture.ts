@@ -9,7 +9,8 @@ import {
   createSsrfGuard,
   parseCidrs,
 } from '../../../../src/node/delivery/http/connections/ssrf-guard.ts';
-import { createSender, type Sender, type SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
+import { createSender } from '../../../../src/node/delivery/http/http-sender.ts';
+import type { Sender, SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
 import type { CallbackRequest } from '../../../../src/node/rpc/callback-request.ts';
 
 export function parseCidrList(...texts: string[]): CidrList {
