@@ -40,15 +40,17 @@ const enqueue = (key: string, schedule: string) => ({
 
 async function start(t: TestContext) {
   let disk = createDisk({});
-  const { clock, cluster, stop } = await serveCluster(['n1'], Date.UTC(2027, 0, 1), undefined, {
+  const { clock, cluster, stop } = await serveCluster(['n1', 'n2'], Date.UTC(2027, 0, 1), undefined, {
     settingsOf: () => ({ readHost: () => ({ disk, certificateExpiresAtMs: null }) }),
   });
   t.after(stop);
+  // Only a forwarded batch takes the leader's bulk path.
+  const follower = cluster.nodes().find((node) => node !== cluster.leader());
   /** Submits a batch to a disk with a reserve of 100 MB, and returns the outcomes. */
   return async (freeMb: number, ...commands: object[]): Promise<string[]> => {
     disk = createDisk({ log: 0, other: 1_000 - freeMb, lent: 1_000 - freeMb });
     await clock.advance(2_000);
-    const submitted = cluster.leader().node.submitMany(commands, { by: 'token' });
+    const submitted = follower.node.submitMany(commands, { by: 'token' });
     await clock.advance(500);
     return (await submitted).map(({ outcome, reason }) => reason ?? outcome);
   };
@@ -61,7 +63,9 @@ test('the reserve refuses every kind of new one-time work, until there is room a
     put(`task-${at}`, schedule),
     enqueue(`job-${at}`, schedule),
   ]);
-  assert.deepEqual(await submit(99, ...commands), Array(9).fill('overloaded'));
+  // A follower learns from the first response that the leader supports bulk RPCs.
+  for (const path of ['single', 'bulk'])
+    assert.deepEqual(await submit(99, ...commands), Array(9).fill('overloaded'), path);
   assert.deepEqual(await submit(101, ...commands), Array(9).fill('committed'));
 });
 
