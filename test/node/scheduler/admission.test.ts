@@ -52,6 +52,13 @@ test('a run is claimed for as many due times as its slots allow, and admission t
   assert.deepEqual([decide(), limiter.list()], [{ kind: 'claim', key: HTTP, count: 1 }, []]);
 });
 
+test('Q13: a schedule that catches up is claimed for no more due times than its group has room for', () => {
+  const { decide } = setUp(WORKER, { misfire: 'all', groupConcurrency: 3 });
+  const decideWith = (free: number) =>
+    decide({ view: { queues: { hasWaitingRuns: () => false, groups: { free: () => free } } } });
+  assert.deepEqual([decideWith(2).count, decideWith(1).count, decideWith(0).kind], [2, 1, 'park']);
+});
+
 test('a run without a slot waits in the queue of its slot', () => {
   const { decide, occupy } = setUp(HTTP);
   occupy();

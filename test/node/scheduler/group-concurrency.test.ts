@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { Replica } from '../../../src/node/replication/replica.ts';
 import { BLOCKED_AFTER_MS } from '../../../src/tasks/limits.ts';
 import { describeWaitCause } from '../../../src/tasks/runs/waits.ts';
 import { startPolledCluster } from '../service/polled-cluster.ts';
@@ -170,4 +171,32 @@ test('Q11: a cancelled handler that never returns fills its group for one lease'
   await call('DELETE', running);
   assert.equal(await takeAll(), '');
   assert.equal(await takeAll(7_000), 'a2');
+});
+
+test('Q13: a claim that is not applied gives its place in the group back', async (t) => {
+  const { enqueue, takeAll } = await start(t);
+  const { propose } = Replica.prototype;
+  let isRejected = false;
+  t.mock.method(Replica.prototype, 'propose', function (decision, ...rest) {
+    if (isRejected || !decision.events.some(({ type }) => type === 'ExecutionClaimed'))
+      return propose.call(this, decision, ...rest);
+    isRejected = true;
+    return propose.call(this, { ...decision, requires: [{ type: 'task-exists', taskId: '1' }] }, ...rest);
+  });
+  await enqueue(job('a1'));
+  // The poll to which the claim was bound returns empty.
+  assert.deepEqual([await takeAll(), isRejected], ['', true]);
+  assert.equal(await takeAll(), 'a1');
+});
+
+test('Q13: a leader that returns counts only the jobs that still run', async (t) => {
+  const { enqueue, takeAll, finish, call, cluster } = await start(t, ['n1', 'n2', 'n3']);
+  await enqueue(job('a1'));
+  assert.equal(await takeAll(), 'a1');
+  const { nodeId } = cluster.leader() ?? assert.fail('no leader');
+  await call('POST', '/v1/cluster/transfer', {});
+  await finish('a1');
+  await call('POST', '/v1/cluster/transfer', { node_id: nodeId });
+  await enqueue(job('a2'), job('a3'));
+  assert.equal(await takeAll(), 'a2');
 });
