@@ -1,10 +1,11 @@
 import { type Command, Option } from 'commander';
+import { ok, type Result, refused } from '../lib/base/result.ts';
 import { escapeControlCharacters } from '../lib/text/untrusted-text.ts';
 import { NOTIFICATION_FORMATS } from '../tasks/notifications/formats.ts';
+import { findLastEndedAttempt, waitForTestRun } from '../tasks/notifications/wait-for-test.ts';
 import { RESPONSE_REJECTED_ERROR } from '../tasks/runs/attempt-errors.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
-import { type ApiClient, type ApiResponse, sendWithRetries } from './client/api-client.ts';
-import type { ReceivedFrom } from './client/received.ts';
+import { type ApiClient, type ApiFailure, sendWithRetries } from './client/api-client.ts';
 import { resolveTask } from './client/resolve-task.ts';
 import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from './client/server-options.ts';
 import { buildTaskPath } from './client/task-requests.ts';
@@ -68,11 +69,11 @@ async function sendTestNotification(options: TestOptions, context: CommandContex
   });
   if (!created.ok) return printFailure(terminal, created);
   const { id = '' } = created.json;
-  const runs = await waitForFirstAttempt(reader, buildTaskPath(id));
-  if (!runs.ok) return printFailure(terminal, runs);
-  const run = runs.json.items?.[0];
+  const waited = await waitForRun(reader, buildTaskPath(id));
+  if (!waited.ok) return printFailure(terminal, waited.error);
+  const run = waited.value;
   const isDelivered = run?.state === 'succeeded';
-  const result = `${isDelivered ? 'delivered' : 'not delivered'}: ${formatResponse(findEndedAttempt(run))}`;
+  const result = `${isDelivered ? 'delivered' : 'not delivered'}: ${formatResponse(findLastEndedAttempt(run?.attempts))}`;
   terminal.out(options.json === true ? JSON.stringify(run ?? null) : `${result}\nDetails: xcron task history ${id}`);
   if (isDelivered && ROBOT_ERROR.test(result))
     terminal.err('xcron: the response looks like a refusal. A chat robot needs its own format, such as --format wecom');
@@ -82,33 +83,21 @@ async function sendTestNotification(options: TestOptions, context: CommandContex
 /** How DingTalk, WeCom and Feishu refuse a message in another format. */
 const ROBOT_ERROR = /"(?:errcode|code)": ?[1-9]\d{3}/;
 
-/** Each poll takes up to a second. Together they outlast the timeout of an attempt. */
-const POLLS_MAX = 45;
-
-/**
- * Returns the runs of the task once an attempt has ended. A run would keep waiting for an unreachable target, so the
- * task is cancelled if it has not finished.
- */
-async function waitForFirstAttempt(
-  client: ApiClient,
-  path: string,
-): Promise<ApiResponse<ReceivedFrom<'listExecutions'>>> {
-  const taskRequest = { route: 'readTask', method: 'GET', path: `${path}?wait=1s` } as const;
-  const runsRequest = { route: 'listExecutions', method: 'GET', path: `${path}/executions` } as const;
-  for (let polls = 1; ; polls += 1) {
-    const { response: task } = await sendWithRetries(client, taskRequest);
-    if (!task.ok) return task;
-    const { response: runs } = await sendWithRetries(client, runsRequest);
-    if (!runs.ok || task.json.state !== 'scheduled') return runs;
-    if (polls < POLLS_MAX && findEndedAttempt(runs.json.items?.[0]) === undefined) continue;
-    const cancelled = await client.send({ route: 'deleteTask', method: 'DELETE', path });
-    if (!cancelled.ok && cancelled.code !== 'task_finished') return cancelled;
-    return (await sendWithRetries(client, runsRequest)).response;
-  }
+function waitForRun(client: ApiClient, path: string): Promise<Result<ReceivedRun | undefined, ApiFailure>> {
+  return waitForTestRun({
+    async readState(wait) {
+      const request = { route: 'readTask', method: 'GET', path: `${path}?wait=${wait}` } as const;
+      const { response } = await sendWithRetries(client, request);
+      return response.ok ? ok(response.json.state) : refused(response);
+    },
+    async readRun() {
+      const request = { route: 'listExecutions', method: 'GET', path: `${path}/executions` } as const;
+      const { response } = await sendWithRetries(client, request);
+      return response.ok ? ok(response.json.items?.[0]) : refused(response);
+    },
+    cancel: () => client.send({ route: 'deleteTask', method: 'DELETE', path }),
+  });
 }
-
-const findEndedAttempt = (run: ReceivedRun | undefined): ReceivedAttempt | undefined =>
-  run?.attempts?.find(({ status, error }) => (status ?? error) != null);
 
 function formatResponse(attempt: ReceivedAttempt | undefined): string {
   if (attempt === undefined) return 'no attempt has ended; the target may be down, see "xcron target list"';

@@ -1,3 +1,5 @@
+import { ok, refused } from '../../lib/base/result.ts';
+import { findLastEndedAttempt, waitForTestRun } from '../../tasks/notifications/wait-for-test.ts';
 import type { ApiClient, ApiResult } from '../api/client.ts';
 import type { Attempt, ResponseOf, Task } from '../api/responses.ts';
 
@@ -22,21 +24,17 @@ export async function sendTestAlert(
   return created.ok ? waitForAttempt(client, `v1/tasks/${created.value.id}`) : created;
 }
 
-/** Each poll takes up to a second. Together they outlast the timeout of an attempt. */
-const POLLS_MAX = 45;
-
 async function waitForAttempt(client: ApiClient, path: string): Promise<AlertTestResult> {
-  for (let polls = 1; ; polls += 1) {
-    const task = await client.get<Task>(path, { wait: '1s' });
-    if (!task.ok) return task;
-    const runs = await client.get<ResponseOf<'listExecutions'>>(`${path}/executions`);
-    if (!runs.ok) return runs;
-    const [run] = runs.value.items;
-    const attempt = run?.attempts.findLast(({ result }) => result === 'succeeded' || result === 'failed') ?? null;
-    const isOpen = task.value.finished_at === null && run?.ended_at == null;
-    if (isOpen && attempt === null && polls < POLLS_MAX) continue;
-    // The run would keep waiting for an unreachable target. If this request fails, the test expires within a minute.
-    if (isOpen) await client.send('DELETE', path);
-    return { ok: true, value: attempt };
-  }
+  const run = await waitForTestRun({
+    async readState(wait: string) {
+      const task = await client.get<Task>(path, { wait });
+      return task.ok ? ok(task.value.state) : refused(task);
+    },
+    async readRun() {
+      const runs = await client.get<ResponseOf<'listExecutions'>>(`${path}/executions`);
+      return runs.ok ? ok(runs.value.items[0]) : refused(runs);
+    },
+    cancel: () => client.send('DELETE', path),
+  });
+  return run.ok ? ok(findLastEndedAttempt(run.value?.attempts) ?? null) : run.error;
 }
