@@ -39,7 +39,7 @@ export function AlertFields({ client, namespace, form, change, problems }: Alert
         class="input mono"
         autocomplete="off"
         spellcheck={false}
-        placeholder="ops@example.com"
+        placeholder="e.g. ops@example.com"
         value={form.alertTo}
         onValue={(value) => change({ alertTo: value })}
       />

@@ -114,7 +114,7 @@ export function buildUpdateRequest(form: TaskForm, before: TaskForm): DraftReque
     changed('name') ? ['name', form.name === '' ? 'null' : text(form.name)] : null,
     changed('tags') ? ['tags', textList(parseTags(form.tags))] : null,
     changed('schedule') ? ['schedule', text(form.schedule.trim())] : null,
-    changed('timezone') && form.timezone !== '' ? ['timezone', text(form.timezone)] : null,
+    changed('timezone') ? ['timezone', form.timezone === '' ? 'null' : text(form.timezone)] : null,
     callback.length === 0 ? null : ['callback', callback],
     retry.length === 0 ? null : ['retry', retry],
     ...diffField('on_failure', toOnFailure(before), toOnFailure(form)),

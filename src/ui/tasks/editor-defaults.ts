@@ -1,0 +1,40 @@
+/** Describes what a task gets for a field that is left empty. */
+import { serializeDuration } from '../../lib/text/duration.ts';
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
+import { CRON_TIMEOUT_MAX_MS, DEFAULT_JOB_DEADLINE_MS } from '../../tasks/limits.ts';
+import type { Preview } from '../api/responses.ts';
+import { DEFAULT_TIMEOUT_TEXT, type Policy } from './policy-form.ts';
+import type { TaskForm } from './task-form.ts';
+
+export const isForWorker = (form: TaskForm): boolean => parseWorkerTarget(form.url.trim()) !== null;
+
+const TIMEOUT_MAX_TEXT = serializeDuration(CRON_TIMEOUT_MAX_MS);
+
+interface TimeoutDefault {
+  readonly placeholder: string;
+  readonly explanation?: string;
+}
+
+/** Follows attempt-timeout.ts. The kind of schedule comes from the preview, because only the node parses every form. */
+export function describeDefaultTimeout(form: TaskForm, preview: Preview | null): TimeoutDefault {
+  const placeholder = `${DEFAULT_TIMEOUT_TEXT} (default)`;
+  if (isForWorker(form)) return { placeholder };
+  if (preview === null) return { placeholder: 'depends on the schedule' };
+  if (preview.text.startsWith('Once, '))
+    return { placeholder, explanation: 'The default restarts while the host works through earlier requests.' };
+  if (form.limit.trim() !== '' || form.give_up_after.trim() !== '')
+    return { placeholder: `${DEFAULT_TIMEOUT_TEXT}, up to ${TIMEOUT_MAX_TEXT} after a timeout` };
+  const dropsOverlap = form.overlap === 'skip' || form.overlap === 'replace';
+  const frequentRuns = `, or if runs are less than ${serializeDuration(2 * CRON_TIMEOUT_MAX_MS)} apart`;
+  return {
+    placeholder: `automatic, ${DEFAULT_TIMEOUT_TEXT} to ${TIMEOUT_MAX_TEXT}`,
+    explanation: `The default lasts until about the next run, at most ${TIMEOUT_MAX_TEXT}. A first attempt gets ${DEFAULT_TIMEOUT_TEXT} if you limit the target’s or namespace’s concurrency${dropsOverlap ? frequentRuns : ''}.`,
+  };
+}
+
+/** An example is marked, so that it is not mistaken for the value that applies. */
+export function formatPolicyPlaceholder({ name, example, defaultText }: Policy, form: TaskForm): string {
+  if (name !== 'deadline') return example === undefined ? `${defaultText} (default)` : `e.g. ${example}`;
+  const hasDeadline = isForWorker(form) || form.completion === 'report';
+  return hasDeadline ? `${serializeDuration(DEFAULT_JOB_DEADLINE_MS)} (default)` : 'only for reports and workers';
+}
