@@ -105,7 +105,8 @@ for (const format of ['teams', 'chat'] as const) {
 test('a continuing storm sends one summary every five minutes, and no further single messages', () => {
   const given = startStorm(HTTP);
   for (let round = 1; round <= 3; round += 1) {
-    const { notifications, nowMs } = given.after(FAILURE_SUMMARY_DELAY_MS).fail(HTTP);
+    // `fail` takes a millisecond, so the task fails just as the last summary is due.
+    const { notifications, nowMs } = given.after(FAILURE_SUMMARY_DELAY_MS - 1).fail(HTTP);
     assert.equal(notifications.length, 6 + round);
     assert.equal(notifications.at(-1)?.nextAtMs, nowMs + FAILURE_SUMMARY_DELAY_MS);
   }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
@@ -75,6 +75,12 @@ describe('reading secrets', () => {
     assert.deepEqual(secrets.read('key', 'sales'), { ok: true, value: ['key'] });
     assert.match(errorOf(secrets, 'own'), /belongs to a namespace/);
     for (const name of ['own', 'shop']) assert.match(JSON.stringify(secrets.read(name, 'sales')), /does not exist/);
+  });
+
+  test('a secret whose file cannot be read does not fall back to another value', (t) => {
+    const { secrets, directory } = createSecretsFixture(t, { XCRON_SECRET_KEY: 'from the environment' });
+    symlinkSync('key', join(directory, 'key'));
+    assert.match(errorOf(secrets, 'key'), /cannot be read: ELOOP/);
   });
 
   test('an empty, oversized or badly named secret gets a specific error message', (t) => {
