@@ -111,10 +111,11 @@ export async function readAllPages<T, P>(
 export async function queryEverything(
   reads: ProjectionReadMethods,
   known: InMemoryEntities,
+  pageSizes: readonly number[] = [2, 100],
 ): Promise<Record<string, unknown>> {
   const results: Record<string, unknown> = {};
   const taskIds = [...known.tasks.keys(), '1' as TaskId];
-  for (const limit of [2, 100]) {
+  for (const limit of pageSizes) {
     for (const filter of TASK_FILTERS)
       results[`tasks ${JSON.stringify(filter)} by ${limit}`] = await readAllPages<Task, TaskId>(
         (after) => reads.listTasks(filter, after, limit),

@@ -196,7 +196,8 @@ class History extends Scenario {
         key: KEYS[nth] ?? null,
         history: HISTORIES[nth] ?? null,
         ...(nth % 2 === 0 ? {} : { namespace: 'mail' }),
-        delivery: nth === 1 ? 'at_most_once' : 'at_least_once',
+        delivery:
+          nth === 1 || (schedule === 'once' && this.entries.length % 2 === 0) ? 'at_most_once' : 'at_least_once',
         retry: { attempts: 2, backoffMs: 100, backoffMaxMs: 500 },
       }),
       idempotency: nth % 2 === 0 ? { key: `key ${nth} ${this.entries.length % 4}`, fingerprint: `f${nth}` } : null,

@@ -97,7 +97,7 @@ export class Scenario {
     const decided = decideChange(
       { ...command, taskId: this.taskId } as ChangeCommand,
       this.state.task(this.taskId),
-      command.type === 'RetryRun' ? this.executionsOfRun(command.run) : this.openRuns,
+      command.type === 'RetryRun' || command.type === 'DiscardRun' ? this.executionsOfRun(command.run) : this.openRuns,
       context,
       command.type === 'UpdateTask' ? this.keyHolderOf(command.changes.key) : null,
     );
