@@ -59,3 +59,15 @@ test('dead letters left by an earlier version are also pruned', async () => {
   const before = Array.from({ length: 6_000 }, (_, at) => at + 1);
   assert.ok((await countRetained(() => true, 7_000, before)) <= DEAD_LETTERS_PER_TASK_MAX + RETENTION_BATCH_SIZE);
 });
+
+test('the cap deletes only failed runs, and none of the newest', async () => {
+  const states = ['failed', 'succeeded', 'unknown', 'waiting', 'failed'];
+  const projection = {
+    listExecutions: async (_: TaskId, beforeRun: number) =>
+      states.map((state, at) => ({ run: at + 1, state })).filter(({ run }) => run < beforeRun),
+  } as unknown as Projection;
+  const deadLetters = new DeadLetterPruner();
+  const event = { type: 'ExecutionFailed', taskId: TASK, run: DEAD_LETTERS_PER_TASK_MAX + states.length - 1 };
+  deadLetters.applied({ pairs: [{ events: [event] }] } as unknown as EntryContent);
+  assert.deepEqual(await deadLetters.prune(projection), [{ taskId: TASK, throughRun: 0, runs: [1] }]);
+});

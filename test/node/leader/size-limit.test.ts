@@ -134,3 +134,15 @@ test('a repeated createTask returns the id of its deleted task, and creates none
   const { code, data } = await create();
   assert.deepEqual([code, data, await listIds()], [0, first.data, []]);
 });
+
+test('a cluster that has run without a size limit gets none from a new leader', async (t) => {
+  const host = { disk: { totalBytes: 6e9, freeBytes: 6e9, stateBytes: 0 }, certificateExpiresAtMs: null };
+  let settings = {};
+  const served = await serveCluster(['n1'], START_MS, undefined, { settingsOf: () => settings });
+  t.after(() => served.stop());
+  await served.clock.advance(3_000);
+  settings = { readHost: () => host };
+  await served.loseLeader();
+  await served.clock.advance(3_000);
+  assert.equal((await served.request('GET', '/v1/cluster')).json.retention.size, undefined);
+});

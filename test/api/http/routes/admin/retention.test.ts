@@ -64,6 +64,7 @@ test('set-retention rejects an age out of range and says why', async () => {
     [{ finished_tasks: '367d' }, /finished_tasks must be from 7d to 366d/],
     [{ runs: 5, age: '0s' }, /age must be from 1m to 366d/],
     [{ dead_letters: '99999999d' }, /dead_letters must be from/],
+    [{ finished_jobs: '8d' }, /finished_jobs must be from 1m to 7d/],
     [{}, /at least one/],
   ] as const)
     assert.match((await inject('POST', '/v1/cluster/set-retention', { json })).text, reason);
