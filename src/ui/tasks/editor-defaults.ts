@@ -28,7 +28,7 @@ export function describeDefaultTimeout(form: TaskForm, preview: Preview | null):
   const frequentRuns = `, or if runs are less than ${serializeDuration(2 * CRON_TIMEOUT_MAX_MS)} apart`;
   return {
     placeholder: `automatic, ${DEFAULT_TIMEOUT_TEXT} to ${TIMEOUT_MAX_TEXT}`,
-    explanation: `The default lasts until about the next run, at most ${TIMEOUT_MAX_TEXT}. A first attempt gets ${DEFAULT_TIMEOUT_TEXT} if you limit the target’s or namespace’s concurrency${dropsOverlap ? frequentRuns : ''}.`,
+    explanation: `The default lasts until about the next run, usually at most ${TIMEOUT_MAX_TEXT}. A first attempt gets ${DEFAULT_TIMEOUT_TEXT} if you limit the target’s or namespace’s concurrency${dropsOverlap ? frequentRuns : ''}.`,
   };
 }
 
