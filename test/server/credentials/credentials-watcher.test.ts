@@ -110,6 +110,26 @@ test('a half-written renewal keeps the previous version, with one warning', asyn
   assert.equal(credentials.current.oauth2.get('billing'), before.oauth2.get('billing'));
 });
 
+test('a reload is discarded without a warning if a file changes during it', async (t) => {
+  for (const secret of ['second', '']) {
+    const { write, watch } = createCredentialFiles(t, OAUTH);
+    const { credentials, reload, logged } = await watch();
+    const before = credentials.current;
+    await reload({ secret }, 1);
+    // This poll reads the files synchronously, and continues after the next write.
+    const reloading = reload({}, 1);
+    write({ toml: OAUTH.replace('"xcron"', '"renamed"') });
+    await reloading;
+    assert.equal(credentials.current, before);
+    assert.deepEqual(logged, []);
+    await reload({ secret: 'final secret' });
+    assert.partialDeepStrictEqual(credentials.current.oauth2.get('billing'), {
+      clientId: 'renamed',
+      clientSecret: 'final secret',
+    });
+  }
+});
+
 test('a renewal applies only within its validity period, and an expired certificate blocks no other change', async (t) => {
   const { credentials, reload } = await createCredentialFiles(t, BANK).watch();
   const nowMs = Date.now();

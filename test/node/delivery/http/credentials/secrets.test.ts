@@ -77,6 +77,17 @@ describe('reading secrets', () => {
     for (const name of ['own', 'shop']) assert.match(JSON.stringify(secrets.read(name, 'sales')), /does not exist/);
   });
 
+  test('the cache holds at most 1,000 secrets, including missing ones', () => {
+    const environment = { XCRON_SECRET_KEY: 'cached' };
+    const secrets = createSecretStore({ clock: { monotonicMs: () => 0 }, directory: null, environment });
+    secrets.read('key');
+    environment.XCRON_SECRET_KEY = 'read again';
+    for (let count = 1; count < 1_000; count += 1) secrets.read(`missing-${count}`);
+    assert.deepEqual(secrets.read('key'), { ok: true, value: ['cached'] });
+    secrets.read('one-more');
+    assert.deepEqual(secrets.read('key'), { ok: true, value: ['read again'] });
+  });
+
   test('a secret whose file cannot be read does not fall back to another value', (t) => {
     const { secrets, directory } = createSecretsFixture(t, { XCRON_SECRET_KEY: 'from the environment' });
     symlinkSync('key', join(directory, 'key'));
