@@ -1,8 +1,10 @@
 /** Controls which `AsyncLocalStorage` stores a function sees. Without `node:async_hooks`, functions are called as is. */
 import { findBuiltin } from './node-builtins.ts';
 
+export const isCloudflare = (): boolean => globalThis.navigator?.userAgent === 'Cloudflare-Workers';
+
 /** On Cloudflare, a context belongs to one request. */
-const hooks = globalThis.navigator?.userAgent === 'Cloudflare-Workers' ? null : findBuiltin('node:async_hooks');
+const hooks = isCloudflare() ? null : findBuiltin('node:async_hooks');
 
 /** Returns a function that runs its argument in the context that is current now. */
 function captureContext(): <Result>(run: () => Result) => Result {

@@ -4,6 +4,8 @@ import {
   computeDigests,
   decodeKey,
   MISSING_HEADERS,
+  parseRunHeaders,
+  type RunHeaders,
   readSignedPrefix,
 } from '../lib/text/webhook-signature.ts';
 
@@ -11,20 +13,7 @@ import {
  * Signature verification for callback targets: `import { verifyCallback } from 'xcron/webhook'` verifies that a request
  * comes from xcron, and parses it.
  */
-export interface ReceivedCallback {
-  /** The ID of the run, identical for all its attempts. Use it to deduplicate callbacks. */
-  readonly id: string;
-  readonly taskId: string;
-  /** When the run was due. */
-  readonly scheduledAt: Date;
-  /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
-  readonly plannedAt: Date;
-  /** The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence. */
-  readonly nominalAt: Date;
-  /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
-  readonly lastSuccessAt: Date | null;
-  /** The attempt number, starting at 1. */
-  readonly attempt: number;
+export interface ReceivedCallback extends RunHeaders {
   /** The value to pass to the client's `report` if the task has `completion: report`, otherwise null. */
   readonly accepted: { readonly id: string; readonly token: string } | null;
   /** The body as it was received. */
@@ -112,19 +101,12 @@ function completeVerification(options: VerifyOptions, digests: readonly Uint8Arr
   const header = (name: string): string => getHeader(options.headers, name);
   const refusal = checkSignature(header, digests, now.getTime(), toleranceSeconds);
   if (refusal !== null) throw new CallbackRefused(refusal.code, refusal.message);
-  const id = header('webhook-id');
+  const run = parseRunHeaders((name) => header(name) || undefined, 0);
   const text = typeof body === 'string' ? body : new TextDecoder('utf-8', { ignoreBOM: true }).decode(body);
   const token = header('xcron-report-token');
   return {
-    id,
-    taskId: header('xcron-task-id'),
-    scheduledAt: new Date(header('xcron-scheduled-at')),
-    // Older nodes do not send `xcron-planned-at`.
-    plannedAt: new Date(header('xcron-planned-at') || header('xcron-scheduled-at')),
-    nominalAt: new Date(header('xcron-nominal-at') || header('xcron-scheduled-at')),
-    lastSuccessAt: header('xcron-last-success-at') === '' ? null : new Date(header('xcron-last-success-at')),
-    attempt: Number(header('xcron-attempt')),
-    accepted: token === '' ? null : { id, token },
+    ...run,
+    accepted: token === '' ? null : { id: run.id, token },
     text,
     json: tryParseJson(text),
   };

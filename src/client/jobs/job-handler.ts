@@ -1,6 +1,7 @@
 import { guardHook } from '../worker/worker.ts';
 import {
   Cancellation,
+  CONNECTION_CLOSED,
   catchHandlerErrors,
   type Executor,
   type JobResult,
@@ -36,7 +37,7 @@ export function createSignedHandler(
     const rejection = await verify(request.headers, body);
     if (rejection !== null) return toResponse({ status: 401, text: rejection });
     const cancellation = new Cancellation();
-    const abort = (): void => cancellation.abort('the connection to the node closed');
+    const abort = (): void => cancellation.abort(CONNECTION_CLOSED);
     if (request.signal.aborted) abort();
     request.signal.addEventListener('abort', abort);
     const { pathname, search } = new URL(request.url);

@@ -36,8 +36,12 @@ export async function parsePayload({ name, input }: JobDefinition, data: unknown
     path: path.map((segment) => `/${String(typeof segment === 'object' ? segment.key : segment)}`).join(''),
     message,
   }));
+  return { isValid: false, message: describeInvalidPayload(name, errors), errors };
+}
+
+export function describeInvalidPayload(name: string, errors: readonly FieldError[]): string {
   const reasons = errors.map(({ path, message }) => (path === '' ? message : `${path}: ${message}`));
-  return { isValid: false, message: `the payload of the job ${name} is invalid: ${reasons.join('; ')}`, errors };
+  return `the payload of the job ${name} is invalid: ${reasons.join('; ')}`;
 }
 
 /** Returns the output of the schema, and throws if the payload is invalid. */

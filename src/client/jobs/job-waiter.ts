@@ -1,4 +1,4 @@
-import { runUntraced } from '../async-context.ts';
+import { isCloudflare, runUntraced } from '../async-context.ts';
 import { XcronError } from '../errors.ts';
 import { type createRequestSender, isRetryable, sleep } from '../requests/retry.ts';
 import type { EndedJob, JobWaiter } from './job-task-client.ts';
@@ -81,7 +81,7 @@ export function createJobWaiter(
     new Promise((resolve, reject) => {
       for (const source of [signal, closing]) source?.throwIfAborted();
       // Cloudflare cancels the I/O of a request that has ended, even if another request waits for it.
-      if (globalThis.navigator?.userAgent === 'Cloudflare-Workers') return resolve(null);
+      if (isCloudflare()) return resolve(null);
       let isSettled = false;
       const settle =
         <Value>(done: (value: Value) => void) =>

@@ -1,6 +1,6 @@
 import { toValidationError, type XcronError } from '../errors.ts';
 import type { JobDefinition } from './job-definition.ts';
-import { parsePayload, validatePayload } from './job-payload.ts';
+import { describeInvalidPayload, parsePayload, validatePayload } from './job-payload.ts';
 
 /** Decides which JSON is stored for the payload of a job. Paths have the form of validation errors: `/users/0`. */
 
@@ -35,8 +35,8 @@ interface Loss {
 function toLossError(job: JobDefinition, loss: Loss): XcronError {
   const path = loss.fields.map((field) => `/${field}`).join('');
   const message = `JSON cannot represent this ${loss.type}: convert it to an array, a plain object or a string`;
-  const detail = `the payload of the job ${job.name} is invalid: ${path && `${path}: `}${message}`;
-  return toValidationError(detail, [{ path, message }]);
+  const errors = [{ path, message }];
+  return toValidationError(describeInvalidPayload(job.name, errors), errors);
 }
 
 export const copyJson = (value: unknown): unknown => JSON.parse(JSON.stringify({ value })).value;

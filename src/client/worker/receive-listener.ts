@@ -1,6 +1,6 @@
 import type { RequestListener } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { requireBuiltin } from '../node-builtins.ts';
+import { createHttpServer, requireBuiltin } from '../node-builtins.ts';
 import { type Executor, type Job, type JobResult, toJobResult } from './worker-job.ts';
 
 const FEATURE = 'a node:http listener';
@@ -12,11 +12,8 @@ const RESPONSE_CHARS_MAX = 64 * 1_024;
  * response objects. A cancellation closes the connection.
  */
 export function createListenerExecutor(listener: RequestListener): Executor {
-  const { createServer } = requireBuiltin('node:http', FEATURE);
   const starters = new WeakMap<Duplex, RequestListener>();
-  const server = createServer({ keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 }, (request, response) =>
-    starters.get(request.socket)?.(request, response),
-  );
+  const server = createHttpServer(FEATURE, (request, response) => starters.get(request.socket)?.(request, response));
   return async (job, { signal }) => {
     const [clientSide, serverSide] = createConnection();
     let returned: Promise<unknown> = Promise.resolve();

@@ -1,4 +1,5 @@
 import { tryParseJson } from '../../lib/text/try-parse-json.ts';
+import { parseRunHeaders } from '../../lib/text/webhook-signature.ts';
 import { runDetached } from '../async-context.ts';
 import {
   NonRetryableError,
@@ -43,6 +44,8 @@ const STUCK_AFTER_MS = 5_000;
 /** Executes a job. The promise resolves when the handler has returned, and never rejects. */
 export type Executor = (job: Job, cancellation: Cancellation) => Promise<JobResult>;
 
+export const CONNECTION_CLOSED = 'the connection to the node closed';
+
 /** Creates its `AbortController` on first use, because a controller costs more than the rest of an empty job. */
 export class Cancellation {
   #controller: AbortController | null = null;
@@ -77,22 +80,13 @@ export class Cancellation {
 
 export function toReceivedRun(job: Job, cancellation: Pick<Cancellation, 'signal'>): ReceivedRun {
   const { path, headers, body, onProgress } = job;
-  const scheduledAt = headers['xcron-scheduled-at'] ?? Number.NaN;
-  const lastSuccess = headers['xcron-last-success-at'];
-  const id = headers['webhook-id'] ?? '';
+  const run = parseRunHeaders((name) => headers[name], 1);
   const token = headers['xcron-report-token'];
   return {
-    id,
-    taskId: headers['xcron-task-id'] ?? '',
-    scheduledAt: new Date(scheduledAt),
-    // Older nodes do not send `xcron-planned-at`.
-    plannedAt: new Date(headers['xcron-planned-at'] ?? scheduledAt),
-    nominalAt: new Date(headers['xcron-nominal-at'] ?? scheduledAt),
-    lastSuccessAt: lastSuccess === undefined ? null : new Date(lastSuccess),
-    attempt: Number(headers['xcron-attempt'] ?? 1),
+    ...run,
     path,
     headers,
-    accepted: token === undefined ? null : { id, token },
+    accepted: token === undefined ? null : { id: run.id, token },
     text: body ?? '',
     json: body === null || body === '' ? undefined : tryParseJson(body),
     progress(percent, message) {

@@ -1,3 +1,4 @@
+import type { RunHeaders } from '../../lib/text/webhook-signature.ts';
 import type { AcceptedRun } from '../types.ts';
 
 /** Options for a worker, which needs no public URL. A worker polls the nodes for the runs of `xcron://NAME/…`. */
@@ -50,21 +51,7 @@ export interface HandlerFailure {
 }
 
 /** A callback as it is passed to a handler. */
-export interface ReceivedRun {
-  /** The ID of the run, identical for all its attempts. Use it to deduplicate callbacks. */
-  readonly id: string;
-  /** The ID of the task. For a job, it is the `id` that `enqueue` returns. */
-  readonly taskId: string;
-  /** When the run was due. */
-  readonly scheduledAt: Date;
-  /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
-  readonly plannedAt: Date;
-  /** The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence. */
-  readonly nominalAt: Date;
-  /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
-  readonly lastSuccessAt: Date | null;
-  /** The attempt number, starting at 1. */
-  readonly attempt: number;
+export interface ReceivedRun extends RunHeaders {
   /** The path and query of the URL, such as `/close`. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;

@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { requireBuiltin } from '../node-builtins.ts';
+import { createHttpServer, requireBuiltin } from '../node-builtins.ts';
 import { Failover } from './worker-failover.ts';
-import { Cancellation, type Executor } from './worker-job.ts';
-import { type RequestFailure, toHttpFailure, toNetworkFailure } from './worker-transport.ts';
+import { Cancellation, CONNECTION_CLOSED, type Executor } from './worker-job.ts';
+import { authorizationHeader, type RequestFailure, toHttpFailure, toNetworkFailure } from './worker-transport.ts';
 import type { ErrorHook } from './worker-types.ts';
 
 /**
@@ -112,7 +112,7 @@ function openConnection(
         connection: 'upgrade',
         upgrade: 'xcron',
         'content-length': 0,
-        ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
+        ...authorizationHeader(token),
       },
     });
     const abort = (): void => void upgradeRequest.destroy(new Error('the connection attempt timed out'));
@@ -147,10 +147,9 @@ function openConnection(
 
 /** Creates an HTTP server that handles requests on connections that this process opened. */
 export function serveCallbacks(execute: Executor): CallbackServer {
-  const { createServer } = requireBuiltin('node:http', FEATURE);
   const connections = new Map<Duplex, { isBusy: boolean; isDrained: boolean; handled: Promise<void> }>();
   let isDraining = false;
-  const server = createServer({ keepAliveTimeout: 0, headersTimeout: 0, requestTimeout: 0 }, (request, response) => {
+  const server = createHttpServer(FEATURE, (request, response) => {
     const { socket } = request;
     const state = connections.get(socket);
     // The node has already received the response that says that this callback was not started.
@@ -203,7 +202,7 @@ export function serveCallbacks(execute: Executor): CallbackServer {
 async function respond(request: IncomingMessage, response: ServerResponse, execute: Executor): Promise<void> {
   const cancellation = new Cancellation();
   response.once('close', () => {
-    if (!response.writableEnded) cancellation.abort('the connection to the node closed');
+    if (!response.writableEnded) cancellation.abort(CONNECTION_CLOSED);
   });
   let body = '';
   for await (const chunk of request.setEncoding('utf8')) body += chunk;
