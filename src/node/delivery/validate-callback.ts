@@ -4,7 +4,12 @@ import { SECRET_REFERENCE_PREFIX } from '../../tasks/callbacks/redact-secrets.ts
 import type { FieldValidators } from '../../tasks/fields/field-codecs.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
 import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
-import { type ClusterHttpAddress, createSsrfGuard, parseCidrs, type SsrfGuard } from './http/connections/ssrf-guard.ts';
+import {
+  type ClusterHttpAddress,
+  createSsrfGuard,
+  parseCidrsOrThrow,
+  type SsrfGuard,
+} from './http/connections/ssrf-guard.ts';
 import type { CredentialStore } from './http/credentials/callback-credentials.ts';
 import { checkCredentialScope } from './http/credentials/credential-scope.ts';
 import { validateSecretReferences } from './http/credentials/interpolate-secrets.ts';
@@ -64,8 +69,9 @@ export function createCallbackGuard({
   const guard = createSsrfGuard({
     clock: systemClock,
     allowLoopback,
-    allow: toCidrList(allow),
-    deny: toCidrList(deny),
+    // The settings were already validated with this parser.
+    allow: parseCidrsOrThrow(allow),
+    deny: parseCidrsOrThrow(deny),
     ownAddresses,
   });
   const allowed = createAllowedUrlCache(ownAddresses);
@@ -155,13 +161,6 @@ function createAllowedUrlCache(ownAddresses: () => readonly ClusterHttpAddress[]
     },
     add: (url: string) => urls.add(url),
   };
-}
-
-function toCidrList(cidrs: readonly string[]) {
-  const parsed = parseCidrs(cidrs);
-  // The settings were already validated with this parser.
-  if (!parsed.ok) throw new Error(parsed.error.message);
-  return parsed.value;
 }
 
 /**

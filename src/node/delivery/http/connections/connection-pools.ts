@@ -3,6 +3,7 @@ import type { Clock } from '../../../../lib/base/clock.ts';
 import { ConnectFailure } from '../callback-error.ts';
 import type { HttpUrl } from '../callback-url.ts';
 import type { SenderLimits } from '../limits.ts';
+import type { ResponseHeaders } from '../responses/body-reader.ts';
 import { installHeadNormalizer, type ResponseHeadNormalizer } from '../responses/response.ts';
 import type { CallbackProxy } from './callback-proxy.ts';
 import { createEarlyConnections } from './early-connections.ts';
@@ -44,8 +45,6 @@ interface ProxyRouting {
   readonly origin: string;
   readonly headers: readonly string[];
 }
-
-type ResponseHeaders = Readonly<Record<string, string | string[] | undefined>>;
 
 interface ConnectionPools {
   /**

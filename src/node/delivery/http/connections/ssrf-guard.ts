@@ -108,7 +108,7 @@ export function parseCidrs(
   return ok({ includes: (address) => lists[family(address)].check(address, family(address)) });
 }
 
-function parseCidrsOrThrow(texts: readonly string[]): CidrList {
+export function parseCidrsOrThrow(texts: readonly string[]): CidrList {
   const parsed = parseCidrs(texts);
   if (!parsed.ok) throw new Error(parsed.error.message);
   return parsed.value;
