@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { DAY_MS } from '../../../src/lib/base/time-units.ts';
-import { RETENTION_BATCH_SIZE } from '../../../src/node/leader/limits.ts';
+import {
+  DEAD_LETTER_CANDIDATES_MAX,
+  DEAD_LETTERS_PER_TASK_MAX,
+  EXPIRED_KEYS_BATCH_SIZE,
+  RETENTION_BATCH_SIZE,
+} from '../../../src/node/leader/limits.ts';
+import { DeadLetterPruner } from '../../../src/node/leader/retention.ts';
+import type { Projection } from '../../../src/store/state/projection.ts';
 import { RUNS_PER_RESPONSE_MAX } from '../../../src/store/state/projection-limits.ts';
 import {
   DEAD_LETTER_RETENTION_MS,
@@ -10,6 +17,7 @@ import {
   JOB_RETENTION_MIN_MS,
   PURGED_RUN_COUNTS_MAX,
 } from '../../../src/tasks/limits.ts';
+import type { EntryContent } from '../../../src/tasks/log/entry.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 import { getEarlyRetentionMs } from '../../../src/tasks/retention/job-retention.ts';
 import type { RetentionChanges } from '../../../src/tasks/retention/retention-policy.ts';
@@ -189,4 +197,75 @@ test('the size limit deletes the oldest task first, although a page of newer one
   await given.after(DAY_MS).runService('size-retention');
   assert.equal(given.state.task(oldest), undefined);
   assert.equal(given.state.tasks.size, 1_001 - RETENTION_BATCH_SIZE);
+});
+
+for (const [service, type] of [
+  ['retention', 'HistoryPruned'],
+  ['retention', 'TaskRemoved'],
+  ['job-retention', 'TaskRemoved'],
+  ['size-retention', 'HistoryShortened'],
+  ['size-retention', 'TaskRemoved'],
+  ['key-retention', 'IdempotencyKeysExpired'],
+] as const)
+  test(`the service ${service} stops despite a backlog if ${type} is refused or in doubt`, async () => {
+    const given = withSettings({ size: SIZE, finishedHttpTasksMs: DAY_MS }).runOnce({}, 500);
+    for (let count = 0; count <= EXPIRED_KEYS_BATCH_SIZE; count += 1) {
+      given.when({
+        type: 'CreateTask',
+        draft: draft({ schedule: new Date(given.nowMs + DAY_MS).toISOString() }),
+        idempotency: { key: `order-${count}`, fingerprint: 'f' },
+      });
+      assert.equal(given.when({ type: 'CancelTask', version: null }), null);
+    }
+    given.after(365 * DAY_MS);
+    for (const outcome of [{ kind: 'refused', why: 'overloaded' }, { kind: 'unknown' }] as const) {
+      given.failure = { type, outcome };
+      await given.runService(service);
+    }
+  });
+
+describe('the cap on dead letters per task', () => {
+  const FIRST_RUN = DEAD_LETTERS_PER_TASK_MAX + 1;
+  const createIds = (length: number): string[] => Array.from({ length }, (_, at) => String(at));
+
+  /** Reports a failure of each task, and returns the tasks that the pruner then checks. */
+  async function listChecked(
+    pruner: DeadLetterPruner,
+    taskIds: readonly string[],
+    { run = FIRST_RUN, oldRuns = 0 } = {},
+  ): Promise<string[]> {
+    const events = taskIds.map((taskId) => ({ type: 'ExecutionFailed', taskId, run }));
+    pruner.applied({ pairs: [{ events }] } as unknown as EntryContent);
+    const checked: string[] = [];
+    const listExecutions = async (taskId: string) => {
+      checked.push(taskId);
+      return Array.from({ length: oldRuns }, (_, at) => ({ state: 'failed', run: at + 1 }));
+    };
+    await pruner.prune({ listExecutions } as unknown as Projection);
+    return checked;
+  }
+
+  test('remembers a limited number of candidates and of checked tasks', async () => {
+    const pruner = new DeadLetterPruner();
+    const checked = await listChecked(pruner, createIds(DEAD_LETTER_CANDIDATES_MAX + 1));
+    assert.equal(checked.length, DEAD_LETTER_CANDIDATES_MAX);
+    assert.deepEqual(await listChecked(pruner, ['0', 'new']), ['new']);
+    assert.deepEqual(await listChecked(pruner, ['0', '1']), ['0']);
+  });
+
+  test('prunes one batch of tasks at a time', async () => {
+    const pruner = new DeadLetterPruner();
+    const taskIds = createIds(RETENTION_BATCH_SIZE + 1);
+    assert.deepEqual(await listChecked(pruner, taskIds, { oldRuns: 1 }), taskIds.slice(0, -1));
+    assert.deepEqual(await listChecked(pruner, []), taskIds.slice(-1));
+  });
+
+  test('checks a task only beyond the cap, and again after a full batch of deletions or of runs', async () => {
+    const pruner = new DeadLetterPruner();
+    assert.deepEqual(await listChecked(pruner, ['0'], { run: DEAD_LETTERS_PER_TASK_MAX }), []);
+    assert.deepEqual(await listChecked(pruner, ['0'], { oldRuns: RETENTION_BATCH_SIZE }), ['0']);
+    assert.deepEqual(await listChecked(pruner, []), ['0']);
+    assert.deepEqual(await listChecked(pruner, ['0'], { run: FIRST_RUN + RETENTION_BATCH_SIZE - 1 }), []);
+    assert.deepEqual(await listChecked(pruner, ['0'], { run: FIRST_RUN + RETENTION_BATCH_SIZE }), ['0']);
+  });
 });

@@ -23,6 +23,8 @@ export class RetentionScenario extends Scenario {
   afterListing: (() => void) | undefined;
   /** Called once for a type of event, when a service has proposed it and it is not in the log yet. */
   readonly beforeCommit = new Map<TaskEvent['type'], () => void>();
+  /** The proposals with this type of event end with this outcome. The service must then propose nothing more. */
+  failure: { readonly type: TaskEvent['type']; readonly outcome: Parameters<ProposalCallback>[0] } | undefined;
 
   commit(event: TaskEvent): void {
     this.apply({ requires: [], events: [event], by: 'test' });
@@ -62,7 +64,17 @@ export class RetentionScenario extends Scenario {
       await catchUp();
       return readTaskSummary(taskId);
     };
+    let hasFailed = false;
     const propose = (decision: LogDecision, settle: ProposalCallback): void => {
+      assert.ok(!hasFailed, 'the service continued after a failed proposal');
+      const { failure } = this;
+      if (failure !== undefined && decision.events.some(({ type }) => type === failure.type)) {
+        queueMicrotask(() => {
+          hasFailed = true;
+          settle(failure.outcome);
+        });
+        return;
+      }
       for (const { type } of decision.events) {
         this.beforeCommit.get(type)?.();
         this.beforeCommit.delete(type);
@@ -81,6 +93,7 @@ export class RetentionScenario extends Scenario {
     });
     const service = services.find((one) => one.name === name) ?? assert.fail(name);
     await service.run(this.term.signal);
+    assert.equal(hasFailed, this.failure !== undefined, 'no proposal failed');
     assert.ok(this.afterListing === undefined && this.beforeCommit.size === 0, 'the race did not happen');
   }
 }
