@@ -173,6 +173,23 @@ export function logRecoveryContract(name: string, create: () => LogRecoveryUnder
       assert.deepEqual([store.base.index, store.lostTail], [18, true]);
     });
 
+    test('log recovery fails if the state is from a later term than the last known vote (I8)', () => {
+      loseEntries(5);
+      const lastIncluded = { index: 18, term: hardState.term + 1, configuration: twoVoters };
+      assert.throws(() => recover({ appliedIndex: 18, lastIncluded }), isCorruption);
+    });
+
+    test('log recovery restores a vote that only the guard record has kept (I8)', () => {
+      const rollBack = disk.checkpoint();
+      const later = { ...hardState, term: hardState.term + 1 };
+      store.persist({ hardState: later, entries: [] });
+      store.close();
+      rollBack(false);
+      assert.throws(() => disk.open(), isCorruption);
+      recover();
+      assert.deepEqual([store.hardState, store.lostTail], [later, true]);
+    });
+
     test('log recovery fails if the snapshot metadata is missing or does not match the applied index', () => {
       loseEntries(5);
       for (const lastIncluded of [null, { index: 17, term: 3, configuration: twoVoters }])

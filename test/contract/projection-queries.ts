@@ -77,6 +77,8 @@ const EXECUTION_FILTERS: readonly ExecutionFilter[] = [
   { states: ['attempting', 'held'], excludesNotifications: true },
   { tag: 'ops' },
   { namespace: 'mail' },
+  { states: ['held', 'skipped'] },
+  { target: 'xcron://shop' },
   { scope: { within: ['db', '100%'] }, states: ['succeeded'] },
   { fromMs: START_MS + 60_000, toMs: START_MS + 180_000 },
 ];
@@ -152,6 +154,9 @@ export async function queryEverything(
       const criteria = { runs, ageMs, nowMs: START_MS + 300_000, leaps: undefined };
       results[`prunable ${runs}, ${ageMs}, ${limit}`] = await reads.listPrunable(criteria, null, limit);
     }
+    const criteria = { runs: 1, ageMs: null, nowMs: START_MS, leaps: undefined };
+    const [first] = (await reads.listPrunable(criteria, null, limit)).rows;
+    results[`later prunable ${limit}`] = (await reads.listPrunable(criteria, first?.taskId ?? null, limit)).rows;
     for (const beforeMs of [START_MS + 120_000, FAR_FUTURE_MS]) {
       results[`letters ${beforeMs}, ${limit}`] = await reads.deadLettersBefore(beforeMs, limit);
       const finished = await reads.newestFinishedTasks({ finishedAtMs: beforeMs, taskId: '0' as TaskId }, limit);

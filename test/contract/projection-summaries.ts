@@ -22,6 +22,15 @@ const KIND_FILTERS: readonly TaskFilter[] = [
   { excludesFinished: true },
   { excludesOtherNamespaces: true },
   { group: 'customer' },
+  { calendar: 'holidays' },
+  { calendar: 'mail/holidays' },
+  { calendar: 'holidays', tag: 'ops' },
+  { target: 'http://127.0.0.1:9000' },
+  { target: 'xcron://shop' },
+  { limit: 'smtp' },
+  { limit: 'database', state: 'scheduled' },
+  { app: 'shop' },
+  { search: '127.0.0.1', hiddenUrlTag: 'ops' },
   { createdFromMs: MIDDLE_MS },
   { createdToMs: MIDDLE_MS },
 ];
@@ -57,6 +66,10 @@ export async function querySummaries(
     results[`minutes until ${untilMs}`] = ungroup(minutes.rows.map(({ atMs, tasks }) => [atMs, tasks]));
     const schedules = await reads.dueSchedules(null, untilMs, ALL);
     results[`schedules until ${untilMs}`] = ungroup(schedules.rows.map(({ dueAtMs, tasks }) => [dueAtMs, tasks]));
+  }
+  for (const after of await reads.nextSchedules({}, null, 2)) {
+    const { rows } = await reads.dueSchedules(after, FAR_FUTURE_MS, ALL);
+    results[`schedules after ${after.taskId}`] = ungroup(rows.map(({ dueAtMs, tasks }) => [dueAtMs, tasks]));
   }
   for (const only of [undefined, 'runs'] as const) {
     const due = await reads.scanDue(null, FAR_FUTURE_MS, ALL, only, START_MS + 35_000);

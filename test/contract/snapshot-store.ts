@@ -144,6 +144,15 @@ export function snapshotStoreContract(name: string, create: () => Promise<Snapsh
       assert.equal(newest?.index, SNAPSHOT_INDEX + 3);
     });
 
+    test('a snapshot that is being read outlasts a newer one that is not', async () => {
+      const first = await leader.snapshots.make();
+      for (let count = 1; count <= RETAINED_SNAPSHOTS_MAX; count += 1) {
+        await advanceTo(leader, SNAPSHOT_INDEX + count);
+        await leader.snapshots.make();
+        assert.notEqual(await leader.snapshots.read(first.snapshotId, 0, 10), null);
+      }
+    });
+
     test('installing a received snapshot replaces the state and the log, also after a restart (§7)', async () => {
       await advanceTo(receiver, 12);
       const copy = await leader.snapshots.make();

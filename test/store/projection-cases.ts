@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
+import { MISFIRE_AFTER_MS } from '../../src/tasks/limits.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 import type { AttemptOutcome } from '../../src/tasks/runs/outcome.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
@@ -14,10 +15,11 @@ const JOB = {
 
 const KINDS: Readonly<Record<string, (id: number) => Partial<TaskDraft>>> = {
   schedule: () => ({ schedule: '@every 1s', tags: ['ops'], history: { runs: 1 }, name: 'nightly report' }),
-  'last run of a schedule': () => ({ schedule: '@every 1s', maxRuns: 1, namespace: 'mail' }),
-  'HTTP task': () => ({ tags: ['ops', 'db'], namespace: 'mail' }),
+  'schedule with a calendar': () => ({ schedule: '@every 1s', tags: ['ops'], except: ['holidays'] }),
+  'last run of a schedule': () => ({ schedule: '@every 1s', maxRuns: 1, namespace: 'mail', except: ['holidays'] }),
+  'HTTP task': () => ({ tags: ['ops', 'db'], namespace: 'mail', limit: 'smtp' }),
   'HTTP task with a key': (id) => ({ key: `key-${id}` }),
-  job: () => ({ ...JOB, group: 'customer' }),
+  job: () => ({ ...JOB, group: 'customer', limit: 'database' }),
   'job with a retention': () => ({ ...JOB, retentionMs: 60_000, namespace: 'billing', tags: ['db'] }),
   notification: () => ({ tags: [NOTIFICATION_TAG] }),
 };
@@ -42,6 +44,9 @@ const missDeadline: Step = (given) => {
   const events = [{ type: 'SuccessMissed', taskId: given.taskId, run: 0, attempt: 0 }] as const;
   given.after(1).apply({ requires: [], events, by: 'test' });
 };
+const preclaim: Step = (given) => assert.ok(given.claim(1_000));
+const skipRun: Step = (given) => assert.ok(given.after(2 * MISFIRE_AFTER_MS).skipMissedRun(1));
+const skipDueTimes: Step = (given) => assert.ok(given.after(2 * MISFIRE_AFTER_MS).skipDueTimes());
 
 const succeed = end(responseOutcome(200));
 const fail = end(responseOutcome(500));
@@ -51,11 +56,14 @@ const RUN_AGAIN = [change('RunTask'), claimAgain, succeed];
 
 interface Condition {
   readonly fields?: Partial<TaskDraft>;
+  /** The kinds that can reach the condition, if not all can. */
+  readonly kinds?: readonly string[];
   readonly steps: readonly Step[];
   /** The states in which the steps must leave the runs of the task. */
   readonly runs: readonly string[];
 }
 
+const PRECLAIMED_KINDS = ['schedule', 'HTTP task with a key', 'notification'];
 const AT_MOST_ONCE = { delivery: 'at_most_once' } as const;
 
 const CONDITIONS: Readonly<Record<string, Condition>> = {
@@ -85,6 +93,14 @@ const CONDITIONS: Readonly<Record<string, Condition>> = {
     steps: [...LOST, change('RunTask'), changeRun('CancelRun')],
     runs: ['unknown', 'cancelled'],
   },
+  held: { kinds: PRECLAIMED_KINDS, steps: [preclaim], runs: ['held'] },
+  skipped: {
+    kinds: PRECLAIMED_KINDS,
+    fields: { misfire: 'skip' },
+    steps: [preclaim, end({ kind: 'lost' }), skipRun],
+    runs: ['skipped'],
+  },
+  missed: { fields: { misfire: 'skip' }, steps: [skipDueTimes], runs: [] },
 };
 
 interface TaskCase {
@@ -95,10 +111,13 @@ interface TaskCase {
 /** Throws unless every task has reached its condition. */
 export function generateCases(): { readonly given: Scenario; readonly cases: ReadonlyMap<TaskId, TaskCase> } {
   const given = new Scenario();
+  for (const name of ['smtp', 'database'])
+    given.apply({ requires: [], events: [{ type: 'LimitSet', name, limit: { concurrency: 1 } }], by: 'test' });
   const cases = new Map<TaskId, TaskCase>();
   const retry = { attempts: 2, backoffMs: 100, backoffMaxMs: 500 };
-  for (const [condition, { fields, steps, runs }] of Object.entries(CONDITIONS)) {
+  for (const [condition, { fields, kinds, steps, runs }] of Object.entries(CONDITIONS)) {
     for (const [kind, fieldsOf] of Object.entries(KINDS)) {
+      if (kinds?.includes(kind) === false) continue;
       const schedule = new Date(given.nowMs + 1_000).toISOString();
       given.create({ schedule, retry, ...fieldsOf(cases.size), ...fields });
       for (const step of steps) step(given);

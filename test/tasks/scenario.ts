@@ -84,8 +84,8 @@ export class Scenario {
 
   /** Decides a command and applies the result. Returns the refusal, or null on success. */
   when(command: Command): Refusal | null {
-    const { logTimeMs } = this.state.meta();
-    const context = { nowMs: this.nowMs, logTimeMs, planner: schedulePlanner, by: 'test', level: this.version };
+    const { logTimeMs, limits = {} } = this.state.meta();
+    const context = { nowMs: this.nowMs, logTimeMs, limits, planner: schedulePlanner, by: 'test', level: this.version };
     if (command.type === 'CreateTask') {
       const taskId = nextTaskId(this.state.meta().lastTaskId, this.nowMs, 0);
       const decided = decideCreate(command, taskId, context, this.keyHolderOf(command.draft.key));

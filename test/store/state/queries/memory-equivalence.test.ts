@@ -3,13 +3,14 @@ import { after, before, describe, test } from 'node:test';
 import type { Projection } from '../../../../src/store/state/projection.ts';
 import { QUERIES } from '../../../../src/store/state/queries/catalog.ts';
 import type { TaskId } from '../../../../src/tasks/task.ts';
-import { applyToProjection } from '../../../contract/projection.ts';
+import { applyToProjection, replayEntries } from '../../../contract/projection.ts';
 import { createReadOracle, type ProjectionReadMethods, queryEverything } from '../../../contract/projection-queries.ts';
 import { querySummaries } from '../../../contract/projection-summaries.ts';
+import { openMemoryProjection } from '../../../sim/memory/memory-projection.ts';
 import { generateCases } from '../../projection-cases.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
-/** These return a size in the file, or any superset of their matches. */
+/** These return a size in the file, or any superset of their matches, or have their own test. */
 const INCOMPARABLE_QUERIES = ['findRunBatchEnd', 'measureTasks', 'readUsedBytes', 'scanNamedRuns', 'schedulesToAssess'];
 /** The steps of a task thus fall into one flush or into several. */
 const ENTRIES_PER_FLUSH = 11;
@@ -49,7 +50,22 @@ describe('the queries for every kind of task in every condition', () => {
     const actual = await query(projection);
     for (const [name, expected] of Object.entries(await query(oracle)))
       assert.deepEqual({ [name]: actual[name] }, { [name]: expected });
+    for (const [name, rows] of Object.entries(actual))
+      if (/^(summaries|missed) /.test(name)) assert.notDeepEqual(rows, [], `no case matches ${name}`);
     assert.deepEqual([...uncalled].sort(), INCOMPARABLE_QUERIES);
+  });
+
+  test('the simulator ends a batch of runs at the same task, and counts the same tasks for a quota', async () => {
+    const memory = openMemoryProjection();
+    await replayEntries(memory, given.entries);
+    await memory.flush();
+    for (const taskId of [null, ...[...cases.keys()].filter((_, at) => at % 20 === 0)])
+      for (const runs of [1, 50])
+        assert.equal(await memory.findRunBatchEnd(taskId, runs), await projection.findRunBatchEnd(taskId, runs));
+    for (const namespace of ['mail', 'billing', 'unused']) {
+      await projection.taskUsage.load(namespace);
+      assert.equal(memory.taskUsage.get(namespace), projection.taskUsage.get(namespace));
+    }
   });
 
   test('only finished one-time work without a key and without a failed or unknown run may be deleted early', async () => {
@@ -60,6 +76,8 @@ describe('the queries for every kind of task in every condition', () => {
       'cancelled while retrying',
       'failed, then discarded',
       'failed, then retried',
+      'missed',
+      'skipped',
       'stopped while retrying',
       'succeeded',
       'succeeded twice',
