@@ -21,7 +21,7 @@ export function describeDefaultTimeout(form: TaskForm, preview: Preview | null):
   if (isForWorker(form)) return { placeholder };
   if (preview === null) return { placeholder: 'depends on the schedule' };
   if (preview.text.startsWith('Once, '))
-    return { placeholder, explanation: 'The default restarts while the host works through earlier requests.' };
+    return { placeholder, explanation: 'The default is extended while the host is busy with earlier requests.' };
   if (form.limit.trim() !== '' || form.give_up_after.trim() !== '')
     return { placeholder: `${DEFAULT_TIMEOUT_TEXT}, up to ${TIMEOUT_MAX_TEXT} after a timeout` };
   const dropsOverlap = form.overlap === 'skip' || form.overlap === 'replace';

@@ -29,7 +29,7 @@ export function TimeZoneField({ client, value, problem, onValue }: TimeZoneField
       <InputField
         label="Time zone"
         problem={problem}
-        hint="Applies to cron expressions, whole days, and times without an offset, unless the schedule names a zone."
+        hint="Applies unless the schedule names a zone. For a timestamp without an offset, you must choose one."
         autocomplete="off"
         list={listId}
         placeholder={defaultZone === undefined ? 'the node’s default' : `${defaultZone} (the node’s default)`}
