@@ -114,6 +114,13 @@ describe('the task editor', () => {
       assert.match(String(await control.getAttribute('placeholder')), /^e\.g\. \S|^\S.*default\)?$/);
   });
 
+  test('on a short screen, the submit button stays in view beside the request', async (t) => {
+    const page = await openEditor(t, 667);
+    await page.setViewportSize({ width: 667, height: 240 });
+    await page.locator('.request').evaluate((element) => element.scrollIntoView({ block: 'end' }));
+    assert.ok(await isInView(page.locator(SUBMIT)));
+  });
+
   for (const width of [390, 1_440]) {
     test(`at ${width} px, the submit button stays in view, and covers no focused control or error`, async (t) => {
       const page = await openEditor(t, width);
