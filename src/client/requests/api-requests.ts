@@ -1,4 +1,4 @@
-import { toValidationError, XcronError } from '../errors.ts';
+import { toValidationError } from '../errors.ts';
 import type { CallOptions, Changed, ReadOptions } from '../types.ts';
 import { createRequestId } from './request-id.ts';
 import type { ClientRequest, createRequestSender } from './retry.ts';
@@ -49,16 +49,6 @@ export function createApiRequests(call: ReturnType<typeof createRequestSender>) 
   }
 
   return { call, request, writeOnce, operate, read, paginate };
-}
-
-/** Resolves to null if the request fails with the given error code. */
-export async function orNull<Body>(pending: Promise<Body>, code: string): Promise<Body | null> {
-  try {
-    return await pending;
-  } catch (error) {
-    if (error instanceof XcronError && error.code === code) return null;
-    throw error;
-  }
 }
 
 /** Returns a header with a new idempotency key, which makes a request safe to retry. */
