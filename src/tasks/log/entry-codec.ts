@@ -5,7 +5,6 @@ import { createTask } from '../evolve/new-task.ts';
 import { formatScheduledExecutionId } from '../execution.ts';
 import { copyStoredFields } from '../fields/stored-fields.ts';
 import { getNamespacedKey } from '../namespaced-key.ts';
-import { isSamePolicy } from '../retries/retry-policy.ts';
 import type { StoredWait } from '../runs/waits.ts';
 import type { Callback, RetryPolicy, Task, TaskDefinition } from '../task.ts';
 import type { EntryContent, LogDecision, Precondition } from './entry.ts';
@@ -199,7 +198,7 @@ function omitDefaults(definition: TaskDefinition, defaultRetry: RetryPolicy): No
       body,
       isText: isText as true,
     },
-    retry: omitIf(isSamePolicy(retry, defaultRetry), retry),
+    retry: omitIf(isSameRetry(retry, defaultRetry), retry),
     misfire: omitIf(misfire === 'latest', misfire),
     overlap: omitIf(overlap === 'allow', overlap),
     delivery: omitIf(delivery === 'at_least_once', delivery),
@@ -210,6 +209,9 @@ function isEmpty(record: object): boolean {
   for (const _ in record) return false;
   return true;
 }
+
+const isSameRetry = (one: RetryPolicy, other: RetryPolicy): boolean =>
+  one.attempts === other.attempts && one.backoffMs === other.backoffMs && one.backoffMaxMs === other.backoffMaxMs;
 
 function expandCreation({ created, by }: CompactCreation, version: number): LogDecision {
   const { taskId, nextAtMs, definition, idempotency, requestKey } = created;

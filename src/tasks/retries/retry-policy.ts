@@ -49,7 +49,7 @@ export interface TargetHealthView {
   readonly isRouteDown: boolean;
 }
 
-export const isSamePolicy = (a: RetryPolicy, b: RetryPolicy): boolean =>
+const isSamePolicy = (a: RetryPolicy, b: RetryPolicy): boolean =>
   a.attempts === b.attempts && a.backoffMs === b.backoffMs && a.backoffMaxMs === b.backoffMaxMs;
 /** The default of the first release does not count as a custom policy either, even if a user has set its values. */
 const isDefaultPolicy = (retry: RetryPolicy): boolean =>
