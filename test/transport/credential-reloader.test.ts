@@ -61,10 +61,14 @@ test('a certificate is replaced only together with its key, and an incomplete CA
   assert.deepEqual(reload({ ...before, cert: next.cert }).tls, before);
   assert.deepEqual(reload({ ...before, cert: next.cert, key: next.key.slice(0, 90) }).tls, before);
   assert.deepEqual(reload({ ...before, ca: after.ca.slice(0, -90) }).tls, before);
+  assert.deepEqual(reload({ ca: before.ca, key: next.key }).tls, before);
+  assert.deepEqual(reload({ ca: before.ca, cert: next.cert }).tls, before);
   assert.deepEqual(reload(after).tls, after);
   assert.deepEqual(reasons, [
     'key does not match the certificate in cert',
     'key contains an incomplete or invalid PEM private key',
     'ca contains an incomplete or invalid PEM certificate',
+    'cert does not exist',
+    'key does not exist',
   ]);
 });

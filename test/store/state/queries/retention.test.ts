@@ -118,3 +118,22 @@ test('a large state applies a new run limit page by page, and rebuilds its index
   assert.deepEqual(await listBatches(), [undefined, surplus]);
   assert.deepEqual(await listBatches(), [surplus, surplus]);
 });
+
+test('the first runs of a task include those that are not flushed yet', async (t) => {
+  const given = new Scenario().create();
+  succeed(given, 2);
+  const { taskId } = given;
+  succeed(given.create(), 1);
+  const { projection } = await openProjectionOf(t, given);
+  assert.deepEqual(await projection.listFirstRuns([taskId]), [{ taskId, runs: [1, 2], complete: true }]);
+});
+
+test('a run that an earlier pruning skipped is pruned before newer runs', async (t) => {
+  const given = new Scenario().create();
+  succeed(given, 4);
+  const pruned = { type: 'HistoryPruned', taskId: given.taskId, runs: [2], checkedThroughRun: 2 } as const;
+  given.apply({ requires: [], events: [pruned], by: 'test' });
+  const { projection } = await openProjectionOf(t, given);
+  const { rows } = await projection.listPrunable({ ...DEFAULTS, runs: 2 }, null, 100);
+  assert.deepEqual(rows[0]?.runs, [1]);
+});

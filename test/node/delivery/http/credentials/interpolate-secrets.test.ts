@@ -5,6 +5,7 @@ import { parseCallbackUrl } from '../../../../../src/node/delivery/http/callback
 import {
   interpolateAndSign,
   needsSecrets,
+  validateSecretReferences,
 } from '../../../../../src/node/delivery/http/credentials/interpolate-secrets.ts';
 import type { SecretStore } from '../../../../../src/node/delivery/http/credentials/secrets.ts';
 import { redactSecrets } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
@@ -86,4 +87,10 @@ test('a request uses the secrets of its namespace, and its signing key and repor
     redactSecrets(`${key} token-for-reports`, prepared.value.exposed),
     expandReferences('<signing> <xcron-report-token>'),
   );
+});
+
+test('a malformed secret reference is rejected before any secret is read', () => {
+  const secrets: SecretStore = { read: (name) => assert.fail(`${name} was read`) };
+  for (const value of ['<shop/key>', '<..>', '<key', '<key> <other'])
+    assert.match(validateSecretReferences(expandReferences(value), secrets) ?? '', /reference a secret like/, value);
 });

@@ -31,7 +31,7 @@ const SUCCESS: CallbackOutcome = {
 };
 
 /** Makes one attempt through fake senders. Its first `expiries` tokens expire while it is connecting. */
-async function sendWithExpiringTokens(expiries: number) {
+async function sendWithExpiringTokens(expiries: number, { isWithheld = false } = {}) {
   let nowMs = 0;
   let issued = 0;
   const sentTokens: (string | undefined)[] = [];
@@ -43,7 +43,9 @@ async function sendWithExpiringTokens(expiries: number) {
     },
   } as Sender;
   const target = {
-    send({ readToken }, maySend, settled) {
+    withhold(_key) {},
+    send({ key, readToken }, maySend, settled) {
+      if (isWithheld) sender.withhold(key);
       const token = readToken?.().values[0];
       if (issued <= expiries) nowMs += LIFETIME_MS;
       if (!maySend()) return settled({ kind: 'withheld', reason: 'may_not_send' });
@@ -82,4 +84,11 @@ test('a client tracks 1,000 routes, and then evicts the least recently used one'
   accessOf(1_000);
   assert.equal(accessOf(0), first);
   assert.notEqual(accessOf(1), second);
+});
+
+test('an attempt that is withheld while its token expires is not restarted', async () => {
+  assert.deepEqual(await sendWithExpiringTokens(1, { isWithheld: true }), {
+    outcome: { kind: 'withheld', reason: 'may_not_send' },
+    sentTokens: [],
+  });
 });
