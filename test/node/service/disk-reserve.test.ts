@@ -6,7 +6,7 @@ import { serveCluster } from '../../harness/served-cluster.ts';
 import { createDisk } from '../../support/disk-status.ts';
 import { draft } from '../../tasks/scenario.ts';
 
-/** Returns a function that offers work of `bytes`, half in the log and half in the state, and tells if it is admitted. */
+/** Returns a function that offers work of `bytes`, half in the log and half in the state, and returns its admission. */
 function createGuard(roomBytes: number) {
   const core = { monotonicMs: 0 };
   const findShortage = (burstBytes: number) => (burstBytes >= roomBytes ? { member: 'n1', isBurst: true } : null);

@@ -137,3 +137,15 @@ test('a run that an earlier pruning skipped is pruned before newer runs', async 
   const { rows } = await projection.listPrunable({ ...DEFAULTS, runs: 2 }, null, 100);
   assert.deepEqual(rows[0]?.runs, [1]);
 });
+
+test('a run that changes while the list is read is not listed for pruning', async (t) => {
+  const given = new Scenario().create();
+  succeed(given, 4);
+  const { projection } = await openProjectionOf(t, given);
+  await projection.flush();
+  const pruned = { type: 'HistoryPruned', taskId: given.taskId, runs: [1], checkedThroughRun: 1 } as const;
+  given.apply({ requires: [], events: [pruned], by: 'test' });
+  const listing = projection.listPrunable({ ...DEFAULTS, runs: 2 }, null, 100);
+  await applyToProjection(projection, given.entries.length, given.entries.at(-1));
+  assert.deepEqual((await listing).rows[0]?.runs, [2]);
+});
