@@ -141,6 +141,20 @@ test('a mail that the relay rejects for one recipient is not sent to the others 
   assert.match(logged.join(), /gone@example.com: 550 unknown/);
 });
 
+test("a relay's rejection is logged without the token in the address", async (t) => {
+  const token = '0123456789abcdef0123';
+  const relay = await startMockRelay(t, { reply: (line) => (line.includes(token) ? `550 no ${token}` : undefined) });
+  const { alert, logged, untilWaiting } = setUp(t, {
+    onProblemUrl: `mailto:${token}@example.com`,
+    smtpUrl: `smtp://127.0.0.1:${relay.port}?tls=off`,
+    mailFrom: 'xcron@example.com',
+  });
+  alert.raise();
+  await untilWaiting();
+  assert.match(logged.join(), /550 no \*/);
+  assert.ok(!logged.join().includes(token));
+});
+
 test('a full mailbox neither repeats nor blocks the mails to the other recipient', async (t) => {
   const relay = await startMockRelay(t, { reply: (line) => (line.includes('<full@') ? '452 full' : undefined) });
   const { alert, node, pass } = setUp(t, {

@@ -37,3 +37,11 @@ test('a failed read ends the wait for a test notification', async () => {
   for (const name of ['readState', 'readRun'])
     assert.deepEqual(await waitForTestRun({ ...requests, [name]: async () => refused(name) }), refused(name));
 });
+
+test('a failed cancellation does not hide the run of a test notification', async (t) => {
+  const run = ok({ attempts: [{ result: 'failed' }] });
+  const cancel = t.mock.fn(async () => refused('unavailable'));
+  const requests = { readState: async () => ok('scheduled'), readRun: async () => run, cancel };
+  assert.deepEqual(await waitForTestRun(requests), run);
+  assert.equal(cancel.mock.callCount(), 1);
+});

@@ -95,3 +95,16 @@ test('a namespace-scoped token works only on paths of its own namespace, and its
   assert.equal(idsIn(await next(mail)).length, 1);
   assertProblem(await next(admin), 'cursor_refused');
 });
+
+for (const path of ['/v1/health', '/v1/schedule/upcoming'])
+  test(`a namespace-scoped token may ask ${path} only about its own namespace`, async () => {
+    const { inject } = createTestServer({ token: 'admin' });
+    const created = await inject('POST', '/v1/tokens', {
+      headers: { authorization: 'Bearer admin' },
+      json: { name: 'mail', role: 'viewer', namespace: 'mail' },
+    });
+    const headers = { authorization: `Bearer ${jsonBodyOf(created).token}` };
+    assertProblem(await inject('GET', `${path}?namespace=billing`, { headers }), 'forbidden');
+    const own = await inject('GET', `${path}?namespace=mail`, { headers });
+    assert.equal(own.status, 200, own.text);
+  });

@@ -150,6 +150,18 @@ test('the oldest tombstones beyond the limit expire, unless a new task takes the
   );
 });
 
+test('retention stops despite a backlog if the expiry of tombstones is refused or in doubt', async () => {
+  const given = new RetentionScenario();
+  for (let count = 0; count < RETENTION_BATCH_SIZE; count += 1)
+    given.runOnce({ key: `report-${count}`, schedule: '@every 1s', maxRuns: 1 });
+  await given.after(FINISHED_TASK_RETENTION_MS + 1).runService('retention');
+  assert.equal(given.state.tasks.size, 0);
+  for (const outcome of [{ kind: 'refused', why: 'overloaded' }, { kind: 'unknown' }] as const) {
+    given.failure = { type: 'IdempotencyKeysExpired', outcome };
+    await given.runService('retention', { runsRemembered: PURGED_RUN_COUNTS_MAX + RETENTION_BATCH_SIZE });
+  }
+});
+
 for (const size of [{ kind: 'off' }, { ...SIZE, bytes: 1e9 }, { ...SIZE, kind: 'auto' }] as const)
   test(`the size limit stops deleting when it changes to ${size.kind}`, async () => {
     const given = withSettings({ size: SIZE }).runOnce();
@@ -197,6 +209,40 @@ test('the size limit deletes the oldest task first, although a page of newer one
   await given.after(DAY_MS).runService('size-retention');
   assert.equal(given.state.task(oldest), undefined);
   assert.equal(given.state.tasks.size, 1_001 - RETENTION_BATCH_SIZE);
+});
+
+test('the size limit finds an old task behind a page of jobs that are too young to delete', async () => {
+  const given = withSettings({ size: SIZE }).runOnce().after(DAY_MS);
+  const oldest = given.taskId;
+  for (let count = 0; count < 1_000; count += 1) given.runOnce(JOB);
+  await given.runService('size-retention');
+  assert.equal(given.state.task(oldest), undefined);
+  assert.notEqual(given.state.task(given.taskId), undefined);
+});
+
+test('the size limit deletes the oldest tasks first, although a page of the index ends between them', async () => {
+  const given = withSettings({ size: SIZE });
+  const oldest = [given.runOnce().taskId, given.runOnce().taskId];
+  for (let count = 0; count < 999; count += 1) given.runOnce(JOB);
+  given.beforeCommit.set('TaskRemoved', () => given.commit({ type: 'RetentionSet', changes: { size: null } }));
+  await given.after(DAY_MS).runService('size-retention');
+  assert.deepEqual(
+    oldest.filter((taskId) => given.state.tasks.has(taskId)),
+    [],
+  );
+});
+
+test('the record of shortened history never moves back, unless it lies in the future', async () => {
+  for (const isInFuture of [false, true]) {
+    const given = withSettings({ size: SIZE, finishedHttpTasksMs: 2 * DAY_MS }).runOnce();
+    const deleted = { throughMs: given.nowMs, untilMs: given.nowMs + 2 * DAY_MS };
+    const { nowMs } = given.after(DAY_MS);
+    const earlier = { throughMs: isInFuture ? nowMs + 1 : nowMs, untilMs: nowMs + 5 * DAY_MS };
+    given.commit({ type: 'HistoryShortened', limitBytes: SIZE.bytes, ...earlier });
+    await given.runService('size-retention');
+    assert.equal(given.state.tasks.size, 0);
+    assert.partialDeepStrictEqual(given.state.meta().shortenedHistory, isInFuture ? deleted : earlier);
+  }
 });
 
 for (const [service, type] of [

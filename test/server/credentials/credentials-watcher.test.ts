@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
-import { linkSync, renameSync, symlinkSync } from 'node:fs';
+import { linkSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
 import { DAY_MS } from '../../../src/lib/base/time-units.ts';
@@ -61,6 +61,12 @@ test('a mistake is rejected with its cause, and without the secret', async (t) =
     [{ toml: BANK.replace(/origins.*/, '') }, /origins must be a list/],
     [{ toml: BANK.replace(/origins.*/, 'origins = []') }, /origins must be a list/],
     [{ toml: 'oauth2 = true' }, /belongs below/],
+    [{ toml: '[oauth2]\nclient_secret = "hunter2"' }, /belongs below/],
+    [{ toml: BANK.replace(/cert_file.*/, '') }, /cert_file must be set/],
+    [{ toml: BANK.replace('"key"', '""') }, /key_file must be set/],
+    [{ toml: OAUTH.replace(/token_url.*/, '') }, /token_url must be set/],
+    [{ toml: OAUTH.replace('"xcron"', '"hunter2 "') }, /client_id must be set/],
+    [{ toml: OAUTH.replace('"secret"', '["hunter2"]') }, /client_secret_file must be set/],
     [{ toml: `${OAUTH}params = "hunter2"` }, /params must be a table/],
     [{ secret: 'x'.repeat(SMALL_FILE_BYTES_MAX + 1) }, /client_secret_file is larger than/],
     [{ secret: '"hunter2"' }, /without quotation marks/],
@@ -86,6 +92,21 @@ test('a mistake is rejected with its cause, and without the secret', async (t) =
     assert.match(opened.error, cause);
     assert.doesNotMatch(opened.error, /hunter/);
   }
+});
+
+test('a value in another encoding than UTF-8 is rejected', async (t) => {
+  const { pathOf, open } = createCredentialFiles(t, '');
+  for (const toml of [OAUTH.replace('xcron', 'büro'), `${OAUTH}params = { scope = "büro" }`]) {
+    writeFileSync(pathOf('toml'), toml, 'latin1');
+    assert.match(JSON.stringify(await open()), /a value is not UTF-8/);
+  }
+});
+
+test('the credentials file itself must exist, outside the secrets directory', async (t) => {
+  const { write, open } = createCredentialFiles(t, '');
+  write({ 'secrets/toml': '# No credentials' });
+  assert.match(JSON.stringify(await open('missing')), /missing does not exist/);
+  assert.match(JSON.stringify(await open('secrets/toml')), /toml is in secrets_dir/);
 });
 
 test('a link into or out of the secrets directory is rejected', async (t) => {
@@ -134,6 +155,29 @@ test('a reload is discarded without a warning if a file changes during it', asyn
       clientSecret: 'final secret',
     });
   }
+});
+
+test('polls start no second reload while one is in progress', async (t) => {
+  const { credentials, reload } = await createCredentialFiles(t, OAUTH).watch();
+  const before = credentials.current;
+  await reload({ secret: 'second' }, 1);
+  await Promise.all([reload({}, 1), reload({ secret: 'final secret' }, 1), reload({}, 1)]);
+  assert.equal(credentials.current, before);
+  await reload({});
+  assert.equal(credentials.current.oauth2.get('billing')?.clientSecret, 'final secret');
+});
+
+test('an error of the file system keeps the previous version until its cause is gone', async (t) => {
+  const { pathOf, watch } = createCredentialFiles(t, OAUTH);
+  const { credentials, reload } = await watch();
+  const before = credentials.current;
+  await reload({ secret: 'second', secrets: 'not a directory' });
+  assert.equal(credentials.current, before);
+  assert.match(credentials.warnings.join(), /ENOTDIR/);
+  renameSync(pathOf('secrets'), pathOf('moved'));
+  await reload({});
+  assert.equal(credentials.current.oauth2.get('billing')?.clientSecret, 'second');
+  assert.deepEqual(credentials.warnings, []);
 });
 
 test('a renewal applies only within its validity period, and an expired certificate blocks no other change', async (t) => {

@@ -6,6 +6,7 @@ import Database from 'better-sqlite3';
 import type { ClusterId } from '../../../src/raft/types.ts';
 import { toChecksummedJson } from '../../../src/store/checksummed-json.ts';
 import { openDataDirectory } from '../../../src/store/data-directory.ts';
+import { EMPTY_LOG_BASE } from '../../../src/store/log/log-rows.ts';
 import { addBackupRecord, type BackupRecord } from '../../../src/store/repair/backup-file.ts';
 import { restoreStore } from '../../../src/store/repair/store-restore.ts';
 import { recomputeStateHash } from '../../../src/store/state/projection-verify.ts';
@@ -71,6 +72,25 @@ describe('restoring a backup', () => {
       assert.equal(directory.identity.incarnation, 10);
       assert.equal(log.base.configuration?.featureLevel, ENTRY_VERSION);
       assert.equal(projection.entities.meta().schedulingPaused, true);
+    } finally {
+      await close();
+    }
+  });
+
+  test('starts an empty state with an empty log and one voter, and assumes no feature level', async () => {
+    const source = join(root, 'empty');
+    const file = join(root, 'empty.backup');
+    mkdirSync(source);
+    const projection = await openManualFlushProjection(source);
+    await projection.copyTo(file);
+    await projection.close();
+    addBackupRecord(file, record, { index: 0, term: 0, configuration: null });
+    const target = join(root, 'restored-empty');
+    assert.ok((await restoreStore(file, target, testNode)).ok);
+    const { directory, log, close } = await openSnapshotNode(target);
+    try {
+      const members = [{ nodeId: testNode, instance: directory.identity.instance, kind: 'voter' }];
+      assert.deepEqual([log.base.checksum, log.base.configuration], [EMPTY_LOG_BASE.checksum, { members }]);
     } finally {
       await close();
     }

@@ -149,3 +149,19 @@ test('a run that changes while the list is read is not listed for pruning', asyn
   await applyToProjection(projection, given.entries.length, given.entries.at(-1));
   assert.deepEqual((await listing).rows[0]?.runs, [2]);
 });
+
+test('a task that is removed while the list is read is not listed for pruning, unlike one that changes', async (t) => {
+  for (const isRemoved of [true, false]) {
+    const given = new Scenario().create();
+    const { taskId } = given;
+    succeed(given, 4);
+    const { projection } = await openProjectionOf(t, given);
+    await projection.flush();
+    // The event names no runs, because removed runs alone would keep the task off the list.
+    if (isRemoved) given.apply({ requires: [], events: [{ type: 'TaskRemoved', taskId, runs: [] }], by: 'test' });
+    else assert.ok(given.after(60_000).claim());
+    const listing = projection.listPrunable({ ...DEFAULTS, runs: 2 }, null, 100);
+    await applyToProjection(projection, given.entries.length, given.entries.at(-1) ?? assert.fail());
+    assert.deepEqual((await listing).rows, isRemoved ? [] : [{ taskId, throughRun: 2, runs: [1, 2] }]);
+  }
+});
