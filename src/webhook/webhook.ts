@@ -1,11 +1,10 @@
+import { parseRunHeaders, type RunHeaders } from '../lib/text/run-headers.ts';
 import { tryParseJson } from '../lib/text/try-parse-json.ts';
 import {
   checkSignature,
   computeDigests,
   decodeKey,
   MISSING_HEADERS,
-  parseRunHeaders,
-  type RunHeaders,
   readSignedPrefix,
 } from '../lib/text/webhook-signature.ts';
 

@@ -16,7 +16,7 @@ const EXPORT_ALL = "export * from 'xcron-client';\nexport * from 'xcron-client/w
 describe('the client package', () => {
   const project = new ClientProject();
   const read = (path: string): string => readFileSync(join(project.directory, path), 'utf8');
-  before(() => project.install(['esbuild@0.28.2']));
+  before(() => project.install(['esbuild@0.28.2', 'typescript@5.4.5', '@types/node@20.11.30']));
   after(() => project.remove());
 
   test('the package is small, and has no dependencies or install scripts', async () => {
@@ -59,6 +59,12 @@ describe('the client package', () => {
     const tsc = [join(ROOT, 'node_modules', '.bin', 'tsc'), '--strict', '--noEmit', '--target', 'es2022'] as const;
     assert.equal(await project.run(...tsc, '--module', 'node16', ...nodeTypes, 'types.mts', 'types.cts'), '');
     assert.equal(await project.run(...tsc, '--module', 'preserve', '--skipLibCheck', 'types.ts'), '');
+  });
+
+  test('the declarations compile with TypeScript 5.4, whose Uint8Array is not generic', async () => {
+    project.write({ 'all.mts': EXPORT_ALL });
+    const flags = ['--strict', '--noEmit', '--target', 'es2022', '--module', 'node16'];
+    assert.equal(await project.run('node', 'node_modules/typescript/bin/tsc', ...flags, 'all.mts'), '');
   });
 
   test('esbuild bundles the package for a neutral platform, and the bundle runs with web APIs only', async () => {

@@ -27,7 +27,7 @@ const LAUNCHER =
   /^src\/cli\/(?:xcron\.mjs|launch\/(?:build|child|install|launch|runtime)\.mjs|launch\/follow-launcher\.cjs)$/;
 /** The type declarations of the public modules. */
 const TYPES =
-  /^dist\/types\/(?:(?:(?:client(?:\/\w+)?|embedded|webhook)\/)?[\w-]+|lib\/text\/(?:try-parse-json|duration|webhook-signature))\.d\.ts$/;
+  /^dist\/types\/(?:(?:(?:client(?:\/\w+)?|embedded|webhook)\/)?[\w-]+|lib\/text\/(?:try-parse-json|duration|run-headers|webhook-signature))\.d\.ts$/;
 const NOT_IN_PRODUCTION = /^dist\/src\/sim\//;
 
 const INSTALL = ['install', '--no-audit', '--no-fund', '--prefer-offline'];

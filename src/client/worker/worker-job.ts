@@ -1,5 +1,5 @@
+import { parseRunHeaders } from '../../lib/text/run-headers.ts';
 import { tryParseJson } from '../../lib/text/try-parse-json.ts';
-import { parseRunHeaders } from '../../lib/text/webhook-signature.ts';
 import { runDetached } from '../async-context.ts';
 import {
   NonRetryableError,

@@ -1,4 +1,4 @@
-import type { RunHeaders } from '../../lib/text/webhook-signature.ts';
+import type { RunHeaders } from '../../lib/text/run-headers.ts';
 import type { AcceptedRun } from '../types.ts';
 
 /** Options for a worker, which needs no public URL. A worker polls the nodes for the runs of `xcron://NAME/…`. */

@@ -1,7 +1,4 @@
-/**
- * The steps that receive a callback, in any runtime: verifying its signature of Standard Webhooks
- * (https://www.standardwebhooks.com), and reading its headers.
- */
+/** The steps that verify a signature of Standard Webhooks (https://www.standardwebhooks.com), in any runtime. */
 
 /** Returns the empty string for a missing header. */
 type HeaderReader = (name: string) => string;
@@ -71,37 +68,4 @@ function matchesSignature(signature: string, expected: Uint8Array): boolean {
   if (version !== 'v1' || given.length !== expected.length) return false;
   // The comparison visits every byte, so that its duration does not reveal where the digests differ.
   return expected.reduce((difference, byte, index) => difference | (byte ^ (given[index] ?? 0)), 0) === 0;
-}
-
-/** What the headers of a callback say about its run. */
-export interface RunHeaders {
-  /** The ID of the run, identical for all its attempts. Use it to deduplicate callbacks. */
-  readonly id: string;
-  /** The ID of the task. For a job, it is the `id` that `enqueue` returns. */
-  readonly taskId: string;
-  /** When the run was due. */
-  readonly scheduledAt: Date;
-  /** The time defined by the schedule. It is earlier than `scheduledAt` if the task has `jitter`. */
-  readonly plannedAt: Date;
-  /** The time that the schedule names, before a move to a workday and `jitter`. It identifies the occurrence. */
-  readonly nominalAt: Date;
-  /** When the last successful run was sent, for incremental processing. Null if no run has succeeded yet. */
-  readonly lastSuccessAt: Date | null;
-  /** The attempt number, starting at 1. */
-  readonly attempt: number;
-}
-
-export function parseRunHeaders(header: (name: string) => string | undefined, defaultAttempt: number): RunHeaders {
-  const scheduledAt = header('xcron-scheduled-at') ?? Number.NaN;
-  const lastSuccess = header('xcron-last-success-at');
-  return {
-    id: header('webhook-id') ?? '',
-    taskId: header('xcron-task-id') ?? '',
-    scheduledAt: new Date(scheduledAt),
-    // Older nodes do not send `xcron-planned-at`.
-    plannedAt: new Date(header('xcron-planned-at') ?? scheduledAt),
-    nominalAt: new Date(header('xcron-nominal-at') ?? scheduledAt),
-    lastSuccessAt: lastSuccess === undefined ? null : new Date(lastSuccess),
-    attempt: Number(header('xcron-attempt') ?? defaultAttempt),
-  };
 }
