@@ -131,7 +131,7 @@ test('the first runs of a task include those that are not flushed yet', async (t
 test('a run that an earlier pruning skipped is pruned before newer runs', async (t) => {
   const given = new Scenario().create();
   succeed(given, 4);
-  const pruned = { type: 'HistoryPruned', taskId: given.taskId, runs: [2], checkedThroughRun: 2 } as const;
+  const pruned = { type: 'HistoryPruned', taskId: given.taskId, runs: [2], throughRun: 2 } as const;
   given.apply({ requires: [], events: [pruned], by: 'test' });
   const { projection } = await openProjectionOf(t, given);
   const { rows } = await projection.listPrunable({ ...DEFAULTS, runs: 2 }, null, 100);
@@ -143,7 +143,7 @@ test('a run that changes while the list is read is not listed for pruning', asyn
   succeed(given, 4);
   const { projection } = await openProjectionOf(t, given);
   await projection.flush();
-  const pruned = { type: 'HistoryPruned', taskId: given.taskId, runs: [1], checkedThroughRun: 1 } as const;
+  const pruned = { type: 'HistoryPruned', taskId: given.taskId, runs: [1], throughRun: 1 } as const;
   given.apply({ requires: [], events: [pruned], by: 'test' });
   const listing = projection.listPrunable({ ...DEFAULTS, runs: 2 }, null, 100);
   await applyToProjection(projection, given.entries.length, given.entries.at(-1));
