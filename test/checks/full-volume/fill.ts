@@ -65,11 +65,11 @@ export async function fillWithHistory(
   return pending;
 }
 
-/** Takes the space that a failed write has left. */
+/** Writes until the volume is full. A running node could change the free space between measuring and taking it. */
 export function takeLastBytes(volume: string): void {
-  const { bavail, bsize } = statfsSync(volume);
-  appendFileSync(join(volume, 'ballast'), Buffer.alloc(bavail * bsize));
-  assert.equal(statfsSync(volume).bavail, 0);
+  const { blocks, bsize } = statfsSync(volume);
+  const tooLarge = Buffer.alloc((blocks + 1) * bsize);
+  assert.throws(() => appendFileSync(join(volume, 'ballast'), tooLarge), { code: 'ENOSPC' });
 }
 
 export function shrinkBallast(volume: string, bytes: number): void {
