@@ -1,4 +1,5 @@
 /** The code that runs in the process of a shard. */
+import { AsyncResource } from 'node:async_hooks';
 import { appendFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { after, before, describe } from 'node:test';
@@ -24,6 +25,9 @@ export function runShard(files: Shard, durationsPath: string, journal: string): 
   process.once('exit', () => {
     if (!hasFinished) process.exitCode ||= 1;
   });
+  // Files load one at a time. Those that wait together for a module's top-level await would all resume in the async
+  // context of the first one, and so declare their tests in its suite.
+  let previousLoad: Promise<unknown> = Promise.resolve();
   for (const file of files)
     void describe(file, { timeout: TEST_FILE_MS_MAX }, async () => {
       recordDuration(file, durationsPath);
@@ -31,13 +35,20 @@ export function runShard(files: Shard, durationsPath: string, journal: string): 
         recordStep(journal, 'start', file);
         if (!process.getActiveResourcesInfo().includes('Timeout')) lastStartWithoutTimers = file;
       });
-      recordStep(journal, 'start', file);
-      await import(pathToFileURL(file).href).finally(() => {
-        recordStep(journal, 'end', file);
-        // Declared last, so that it follows the file's own hooks.
-        after(() => recordStep(journal, 'end', file));
-      });
+      // Unbound, the load would inherit the suite of the previous file on Node 22 (lib/internal/test_runner/harness.js).
+      const load = previousLoad.then(AsyncResource.bind(() => loadFile(file, journal)));
+      previousLoad = Promise.allSettled([load]);
+      await load;
     });
+}
+
+async function loadFile(file: string, journal: string): Promise<void> {
+  recordStep(journal, 'start', file);
+  await import(pathToFileURL(file).href).finally(() => {
+    recordStep(journal, 'end', file);
+    // Declared last, so that it follows the file's own hooks.
+    after(() => recordStep(journal, 'end', file));
+  });
 }
 
 function recordDuration(file: string, path: string): void {

@@ -1,8 +1,6 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 
 const POLL_SECONDS = 5;
-/** A shard loads all its files at once, which can take a minute on a busy machine. */
-const NAMED_FILES_MAX = 10;
 
 /** A shard notes its work in a journal, because it cannot report anything while a test blocks its event loop. */
 export const recordStep = (journal: string, step: 'start' | 'end', file: string): void =>
@@ -23,9 +21,7 @@ export function reportSlowFiles(listRunning: () => readonly string[]): void {
   let secondsByFile = new Map<string, number>();
   setInterval(() => {
     secondsByFile = new Map(listRunning().map((file) => [file, (secondsByFile.get(file) ?? 0) + POLL_SECONDS]));
-    const slow = [...secondsByFile].filter(([, seconds]) => seconds % 60 === 0);
-    for (const [file, seconds] of slow.slice(0, NAMED_FILES_MAX))
-      console.log(`not finished after ${seconds / 60} min: ${file}`);
-    if (slow.length > NAMED_FILES_MAX) console.log(`and ${slow.length - NAMED_FILES_MAX} more`);
+    for (const [file, seconds] of secondsByFile)
+      if (seconds % 60 === 0) console.log(`not finished after ${seconds / 60} min: ${file}`);
   }, POLL_SECONDS * 1_000).unref();
 }

@@ -174,6 +174,17 @@ describe('npm test', () => {
     assert.match((await run('--failed', '--seed', '5')).output, /ℹ pass 4\n/, 'no file has passed with this seed');
   });
 
+  test('a failure is attributed to its own file when several files import a module with a top-level await', async (t) => {
+    const imports = `${IMPORT_TEST}import './build.ts';\n`;
+    const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i'].map((name) => `${name}.test.ts`);
+    const root = createProject(t, {
+      ...Object.fromEntries(names.map((name) => [name, `${imports}test('red', () => { throw new Error('red'); });`])),
+      'build.ts': 'await new Promise((resolve) => setTimeout(resolve, 500));',
+    });
+    for (const args of [[], ['--failed']])
+      assert.match((await waitForExit(startIn(t, root, args))).output, /ℹ fail 9\n/);
+  });
+
   test('--record stores the durations of the slow files', async (t) => {
     const root = createProject(t, {
       'a.test.ts': `${IMPORT_TEST}test('waits', () => new Promise((resolve) => setTimeout(resolve, 1_500)));`,
