@@ -174,15 +174,18 @@ describe('npm test', () => {
     assert.match((await run('--failed', '--seed', '5')).output, /ℹ pass 4\n/, 'no file has passed with this seed');
   });
 
-  test('a failure is attributed to its own file when several files import a module with a top-level await', async (t) => {
-    const imports = `${IMPORT_TEST}import './build.ts';\n`;
-    const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i'].map((name) => `${name}.test.ts`);
-    const root = createProject(t, {
-      ...Object.fromEntries(names.map((name) => [name, `${imports}test('red', () => { throw new Error('red'); });`])),
+  test('each test belongs to its own file when several files import a module with a top-level await', async (t) => {
+    // There are more files than processes, so that some share one.
+    const names = [...'abcdefghi'].map((letter) => `${letter}.test.ts`);
+    const sourceOf = (name: string): string => `${IMPORT_TEST}import './build.ts';
+      test('one', (t) => t.assert.equal(t.fullName, 'test/${name} > one'));`;
+    const files = {
+      ...Object.fromEntries(names.map((name) => [name, sourceOf(name)])),
       'build.ts': 'await new Promise((resolve) => setTimeout(resolve, 500));',
-    });
-    for (const args of [[], ['--failed']])
-      assert.match((await waitForExit(startIn(t, root, args))).output, /ℹ fail 9\n/);
+    };
+    const { code, output } = await waitForExit(start(t, files));
+    assert.equal(code, 0, output);
+    assert.match(output, /ℹ pass 9\n/);
   });
 
   test('--record stores the durations of the slow files', async (t) => {
