@@ -37,6 +37,7 @@ before(async () => {
   url = `http://127.0.0.1:${port}`;
 });
 after(async () => {
+  await server.http.close();
   releaseNode();
   await ended;
 });
