@@ -181,7 +181,7 @@ describe('npm test', () => {
       test('one', (t) => t.assert.equal(t.fullName, 'test/${name} > one'));`;
     const files = {
       ...Object.fromEntries(names.map((name) => [name, sourceOf(name)])),
-      'build.ts': 'await new Promise((resolve) => setTimeout(resolve, 500));',
+      'build.ts': 'await new Promise(setImmediate);',
     };
     const { code, output } = await waitForExit(start(t, files));
     assert.equal(code, 0, output);
