@@ -10,6 +10,7 @@ import { SENDER_LIMITS } from '../delivery/http/limits.ts';
 import { SLOW_REQUEST_THRESHOLD_MS } from '../delivery/http/slots.ts';
 import type { ConnectedWorkers } from '../rpc/messages.ts';
 import { mergeQueueStats, type QueueStats } from '../rpc/target-status.ts';
+import type { BacklogWindowStatus } from './breaker/backlog-window.ts';
 import type { OpenClaim } from './limiters/concurrency-limiter.ts';
 import type { Slot } from './limiters/slot-usage.ts';
 import { PRECLAIM_RATE_WINDOW_MS } from './limits.ts';
@@ -106,6 +107,19 @@ export class QueueStatus {
     return new Map(lowered.filter(([target]) => targets?.[target] === undefined));
   }
 
+  backlogWindows(): readonly BacklogWindowStatus[] {
+    const nowMs = this.#clock.nowMs();
+    return [...this.#parts.health.namespaceRoutes()]
+      .filter(({ window }) => window.isInUse(nowMs))
+      .map(({ route, namespace, window: { size, gate } }) => ({
+        origin: route.origin,
+        route: route.name,
+        namespace,
+        size,
+        held: gate.waiting,
+      }));
+  }
+
   /** Counts the due runs in the leader's queues, of one namespace or, if it is null, of all. */
   queueDepth(namespace: string | null): number | null {
     if (this.#parts.term.phase !== 'active') return null;
@@ -172,7 +186,7 @@ function collectQueueStats(queues: Iterable<QueueView>, hasSender: boolean): rea
         ...(gate?.hold === undefined || blockedBy === null ? {} : { hold: gate.hold }),
         ...(gate?.parkedApp === undefined ? {} : { isGroupFull: true as const }),
         limit,
-        kind: kind === 'backoff' || kind === 'released' ? 'retry' : kind,
+        kind: kind === 'backoff' || kind === 'released' || kind === 'windowed' ? 'retry' : kind,
         isSlowPath: lane === 'slow paths',
         ...counts,
         blockedBy: hasSender ? blockedBy : 'no_sender',

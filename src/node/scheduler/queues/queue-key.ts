@@ -24,8 +24,11 @@ export interface QueueKey {
    * `failing`: retries that have reached their scheduled time, and first attempts of tasks whose last request failed.
    */
   readonly lane: LatencyLane | 'failing' | null;
-  /** `backoff`: retries that wait for their scheduled time. `released`: retries that may start before it. */
-  readonly kind: QueueKind | 'backoff' | 'released';
+  /**
+   * `backoff`: retries that wait for their scheduled time. `released`: retries that may start before it. `windowed`:
+   * runs that a backlog window holds.
+   */
+  readonly kind: QueueKind | 'backoff' | 'released' | 'windowed';
   /** Set for the queues of a circuit breaker, a route, a job hold or parked jobs. */
   readonly gate: QueueGate | null;
   /**

@@ -1,0 +1,49 @@
+import { destinationOf } from '../callbacks/destination.ts';
+import type { Execution } from '../execution.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../limits.ts';
+import { nextDueExpiresAtMs, nextDueMs, runExpiresAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
+import { startDeadlineAtMs } from '../runs/start-deadline.ts';
+import type { Task } from '../task.ts';
+import { classifyTargetFailure } from './outage.ts';
+import { isAwaitingRetry } from './retry-policy.ts';
+
+/** Decides which runs the backlog window of a route may hold, and for how long (decision 0041). */
+
+/** A run is not held this close to a deadline, or to the next run of its task. */
+const DEADLINE_MARGIN_MS = 3_600_000;
+
+/**
+ * Returns until when a window may hold the run, or null if it may not. Without an execution, decides for the task's next
+ * due time.
+ */
+export function windowHoldsUntilMs(
+  task: Task,
+  execution: Execution | undefined,
+  context: { readonly nowMs: number; readonly planner: SchedulePlanner },
+): number | null {
+  const { nowMs, planner } = context;
+  const dueAtMs = execution?.scheduledAtMs ?? task.nextAtMs;
+  if (dueAtMs === null || isExempt(task) || !isBacklog(execution, dueAtMs, nowMs)) return null;
+  const deadlineMs = Math.min(
+    nextDueMs(task, dueAtMs, planner) ?? Number.POSITIVE_INFINITY,
+    execution === undefined ? nextDueExpiresAtMs(task, context) : runExpiresAtMs(task, execution),
+    startDeadlineAtMs(task, execution),
+  );
+  const untilMs = deadlineMs - DEADLINE_MARGIN_MS;
+  return nowMs < untilMs ? untilMs : null;
+}
+
+/**
+ * A single attempt may be meant to outlast its timeout. A window's one queue would make other runs wait for a named
+ * limit, and would ignore the priorities and groups of jobs.
+ */
+const isExempt = ({ definition }: Task): boolean =>
+  definition.retry.attempts === 1 || definition.limit !== undefined || destinationOf(definition).job !== null;
+
+/** The backlog consists of late runs, and of retries after a failure of the target rather than of the application. */
+function isBacklog(execution: Execution | undefined, dueAtMs: number, nowMs: number): boolean {
+  const failed = execution !== undefined && isAwaitingRetry(execution) ? execution.attempts.at(-1) : undefined;
+  if (failed !== undefined) return classifyTargetFailure(failed) !== null;
+  const sinceMs = Math.max(dueAtMs, execution?.revivedAtMs ?? 0, execution?.deferral?.untilMs ?? 0);
+  return nowMs - sinceMs >= DEFAULT_ATTEMPT_TIMEOUT_MS;
+}
