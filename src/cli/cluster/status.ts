@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
+import { adviseOnTimeouts } from '../../tasks/health/timeout-advice.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { fetchHealth, formatHealthCounts, KIND_LABELS } from '../client/one-time-work.ts';
@@ -85,8 +86,9 @@ function formatStatus(report: HealthReport, width?: number): readonly string[] {
   const counts = formatCounts(report, width === undefined);
   if (incidents.length === 0) return truncated ? counts : ['No incidents.', ...counts];
   const rows = incidents.map((one) => [one.health, formatTitle(one), one.task_count, one.queued, one.since]);
-  const advice = incidents.flatMap(({ target, long_requests }) => {
-    const text = long_requests && LONG_REQUEST_ADVICE[long_requests];
+  const advice = incidents.flatMap((incident) => {
+    const { target, long_requests } = incident;
+    const text = long_requests ? LONG_REQUEST_ADVICE[long_requests] : adviseOnTimeouts(incident);
     return text ? [escapeControlCharacters(`${target}: ${text}`)] : [];
   });
   return [

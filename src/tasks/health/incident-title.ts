@@ -32,6 +32,8 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'missed_deadline':
       return `Success deadline missed: ${describeTasks(incident)}`;
     case 'target_down':
+      // There is no outage, but slow start, the retry budget or a backlog window holds the runs.
+      if (incident.cause === null) return `Queued for a failing or recovering target: ${name}`;
       return incident.cause === 'timeout' ? `Target not responding in time: ${name}` : `Target down: ${name}${reason}`;
     case 'no_worker':
       return incident.heartbeats_stopped ? `No heartbeat from running jobs: ${name}` : `No worker connected: ${name}`;

@@ -2,6 +2,7 @@ import { CircleCheck, Siren } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
+import { adviseOnTimeouts } from '../../tasks/health/timeout-advice.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { HealthReport, Incident, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -85,6 +86,7 @@ function Cause({
 }: Pick<IncidentsPanelProps, 'client' | 'onChange'> & { readonly incident: Incident }) {
   const title = escapeBidiOverrides(formatIncident(incident));
   const filter = toDeadLetterFilter(incident);
+  const advice = incident.long_requests ? LONG_REQUEST_ADVICE[incident.long_requests] : adviseOnTimeouts(incident);
   return (
     <div class="incident-cause">
       <a class="row-link" href={incidentUrl(incident)}>
@@ -93,7 +95,7 @@ function Cause({
       {incident.kind === 'failed_runs' && incident.job !== undefined && (
         <HandlerMessage client={client} incident={incident} />
       )}
-      {incident.long_requests && <span class="small quiet">{LONG_REQUEST_ADVICE[incident.long_requests]}</span>}
+      {advice && <span class="small quiet">{advice}</span>}
       {!incident.dead_letters ? null : filter === null ? (
         <a
           class="small quiet"
