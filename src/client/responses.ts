@@ -1022,8 +1022,8 @@ export interface TargetQueue {
   /** When its oldest run was due. */
   readonly oldest_scheduled_at: string;
   /**
-   * What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route,
-   * so it gets at most 10 timed retries a second.
+   * What blocks the queue. Null if it only waits for its turn. `retry_budget` throttles the retries of a failing route.
+   * In a backlog window, first attempts also wait as `retry`.
    */
   readonly blocked_by:
     | 'target_concurrency'
@@ -1071,6 +1071,17 @@ export interface Target {
    * target. Absent if it is not lowered. A concurrency that you set overrides it.
    */
   readonly lowered_concurrency?: number;
+  /** Up to 10 active backlog windows, by `held`. Absent if there are none. */
+  readonly backlog_windows?: readonly {
+    /** The origin and path. */
+    readonly route: string;
+    /** The namespace of its tasks. */
+    readonly namespace: string | null;
+    /** How many runs it allows at once. */
+    readonly size: number;
+    /** How many runs it holds back. */
+    readonly held: number;
+  }[];
   /** The connected workers of `xcron://NAME`. Absent if there are none. */
   readonly connected?: {
     /** The total number of concurrency slots of the connected workers. */

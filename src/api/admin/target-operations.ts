@@ -1,6 +1,13 @@
 import { Type } from 'typebox';
 import { formatTimestamp } from '../../lib/text/timestamp.ts';
-import type { QueueStats, TargetStatus, TargetStatusList, WorkerBacklog } from '../../node/rpc/target-status.ts';
+import type {
+  QueueStats,
+  RouteWindow,
+  TargetStatus,
+  TargetStatusList,
+  WorkerBacklog,
+} from '../../node/rpc/target-status.ts';
+import { WINDOWS_LISTED_MAX } from '../../node/service/target-queries.ts';
 import {
   JOB_HOLD_REASONS,
   type JobHoldReason,
@@ -32,6 +39,18 @@ export const loweredConcurrencyField = Type.Optional(
   ),
 );
 
+export const backlogWindowsField = Type.Optional(
+  Type.Array(
+    closedObject({
+      route: Type.String({ description: 'The origin and path.' }),
+      namespace: nullable('string', 'The namespace of its tasks.'),
+      size: countSchema('How many runs it allows at once.'),
+      held: countSchema('How many runs it holds back.'),
+    }),
+    { description: `Up to ${WINDOWS_LISTED_MAX} active backlog windows, by \`held\`. Absent if there are none.` },
+  ),
+);
+
 const queueSchema = closedObject({
   namespace: nullable('string', 'The namespace of its tasks. Null if they have none.'),
   limit: nullable('string', 'The limit that its tasks share. Null if they have none.'),
@@ -46,7 +65,7 @@ const queueSchema = closedObject({
   oldest_scheduled_at: timestampSchema('When its oldest run was due.'),
   blocked_by: nullableEnum(
     WAIT_REASONS,
-    'What blocks the queue. Null if it only waits for its turn. `retry_budget` means that nothing succeeds on the route, so it gets at most 10 timed retries a second.',
+    'What blocks the queue. Null if it only waits for its turn. `retry_budget` throttles the retries of a failing route. In a backlog window, first attempts also wait as `retry`.',
   ),
   ...jobQueueFields,
 });
@@ -70,6 +89,7 @@ const targetSchema = closedObject({
   oldest_scheduled_at: nullable('string', 'When the oldest waiting run was due.'),
   concurrency: nullable('integer', 'The concurrency limit of the target. Null for the default.'),
   lowered_concurrency: loweredConcurrencyField,
+  backlog_windows: backlogWindowsField,
   connected: Type.Optional(
     closedObject(
       {
@@ -142,6 +162,8 @@ const toQueueJson = (queue: Omit<QueueStats, 'target'>): ResultOf<typeof queueSc
   hold: queue.hold,
 });
 
+export const toWindowJson = ({ route, namespace, size, held }: RouteWindow) => ({ route, namespace, size, held });
+
 const toWorkerJson = ({ depth, oldestDueAtMs, pollers, slots }: WorkerBacklog) => ({
   depth,
   oldest_scheduled_at: formatTimestamp(oldestDueAtMs),
@@ -158,6 +180,7 @@ const toTargetJson = ({ connected, worker, backlog, ...status }: TargetStatus): 
   oldest_scheduled_at: formatTimestamp(status.oldestDueAtMs),
   concurrency: status.concurrency,
   lowered_concurrency: status.loweredConcurrency,
+  backlog_windows: status.backlogWindows?.map(toWindowJson),
   connected: connected && { places: connected.places, since: new Date(connected.sinceMs).toISOString() },
   worker: worker && toWorkerJson(worker),
   queued: backlog?.queued,

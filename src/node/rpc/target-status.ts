@@ -57,6 +57,14 @@ export interface WorkerBacklog {
   readonly slots: number;
 }
 
+/** The backlog window of one namespace on a route. */
+export interface RouteWindow {
+  readonly route: string;
+  readonly namespace: string | null;
+  readonly size: number;
+  readonly held: number;
+}
+
 export interface TargetStatus {
   /** Set for `xcron://NAME`. It includes the queues of the name's paths. */
   readonly worker?: WorkerBacklog;
@@ -73,6 +81,8 @@ export interface TargetStatus {
   readonly concurrency: number | null;
   /** Set while the default is lowered, because requests have timed out in the target's queue. */
   readonly loweredConcurrency?: number | undefined;
+  /** The active windows of an origin that hold the most runs. Absent if there are none. */
+  readonly backlogWindows?: readonly RouteWindow[];
   /**
    * For connected receivers: the total number of callbacks that they accept concurrently, and since when they are
    * connected.

@@ -11,6 +11,7 @@ import type { LeaderForwarder } from '../rpc/leader-rpc.ts';
 import { type ConnectedWorkers, estimateJsonBytes } from '../rpc/messages.ts';
 import type { ReadOutcome, Unavailable, UnavailableReason } from '../rpc/outcomes.ts';
 import type { QueueBacklog, QueueStats, TargetStatus, TargetStatusList, UsageScope } from '../rpc/target-status.ts';
+import type { BacklogWindowStatus } from '../scheduler/breaker/backlog-window.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
@@ -19,6 +20,8 @@ import { unavailableOutcome } from './writes/outcomes.ts';
 
 /** The maximum number of queues that a response lists for one target, and for the overflow queues. */
 export const QUEUES_LISTED_MAX = 10;
+/** The maximum number of backlog windows that a response lists for one origin. */
+export const WINDOWS_LISTED_MAX = 10;
 
 interface TargetQueriesOptions extends Pick<NodeContext, 'core' | 'meta' | 'nextRpcId'> {
   readonly health: TargetHealthTracker;
@@ -80,6 +83,7 @@ export class TargetQueries {
         status.connectedWorkers,
         status.queueStats(),
         status.loweredTargets(),
+        status.backlogWindows(),
       );
     return retryTargets(scheduler, retry);
   }
@@ -93,6 +97,7 @@ export function buildTargetList(
   connectedWorkers: ConnectedWorkers = {},
   queues: readonly QueueStats[] = [],
   lowered: ReadonlyMap<string, number> = new Map(),
+  windows: readonly BacklogWindowStatus[] = [],
 ): TargetStatusList {
   const trippedNames = new Set(tripped.map(({ name }) => name));
   const isUp = (target: string | null): target is string => target !== null && !trippedNames.has(target);
@@ -111,7 +116,10 @@ export function buildTargetList(
   );
   // A worker name is listed even if only its paths have queues.
   const workerNames = [...workerBacklogs.keys()].filter((name) => connected.has(name) || !queuesByTarget.has(name));
-  const configured = [...new Set([...workerNames, ...Object.keys(settings), ...lowered.keys()])].filter(isUp);
+  const windowsByOrigin = Map.groupBy(windows, ({ origin }) => origin);
+  const configured = [
+    ...new Set([...workerNames, ...windowsByOrigin.keys(), ...Object.keys(settings), ...lowered.keys()]),
+  ].filter(isUp);
   const backlogged: { readonly target: string; readonly depth: number }[] = [];
   for (const [target, own] of queuesByTarget) if (isUp(target)) backlogged.push({ target, depth: sumDepths(own) });
   backlogged.sort((one, other) => other.depth - one.depth);
@@ -147,9 +155,17 @@ export function buildTargetList(
       .map(({ target: _target, ...queue }) => queue)
       .filter(fits),
   });
+  const describeWindows = (target: string): Pick<TargetStatus, 'backlogWindows'> => {
+    const backlogWindows = (windowsByOrigin.get(target) ?? [])
+      .sort((one, other) => other.held - one.held)
+      .slice(0, WINDOWS_LISTED_MAX)
+      .map(({ origin: _origin, ...window }) => window)
+      .filter(fits);
+    return backlogWindows.length === 0 ? {} : { backlogWindows };
+  };
   return {
     ...(queuesByTarget.has(null) ? { overflow: describeBacklog(null) } : {}),
-    targets: listed.map((one) => ({ ...one, backlog: describeBacklog(one.target) })),
+    targets: listed.map((one) => ({ ...one, ...describeWindows(one.target), backlog: describeBacklog(one.target) })),
     isCut: listed.length < tripped.length + backlogged.length + idleCount,
   };
 }
@@ -157,7 +173,10 @@ export function buildTargetList(
 export function buildScopedList(
   tripped: readonly TrackedTarget[],
   { targets: _settings, ...meta }: StateMeta,
-  status: Pick<Scheduler['status'], 'connectedWorkers' | 'queueStats' | 'queuedAtSenders' | 'loweredTargets'>,
+  status: Pick<
+    Scheduler['status'],
+    'connectedWorkers' | 'queueStats' | 'queuedAtSenders' | 'loweredTargets' | 'backlogWindows'
+  >,
   { namespace, target, limit }: UsageScope,
 ): TargetStatusList {
   const isTargetInScope = (name: string | null): boolean =>
@@ -185,6 +204,7 @@ export function buildScopedList(
       Object.fromEntries(workers),
       [],
       new Map([...status.loweredTargets()].filter(([name]) => isTargetInScope(name))),
+      status.backlogWindows().filter((one) => isQueueInScope({ ...one, target: one.origin, limit: null })),
     ),
     usage: {
       queues: listed,

@@ -113,7 +113,7 @@ export function describeWaitCause({
     case 'circuit_breaker':
       return `behind the circuit breaker of ${named('target')}`;
     case 'retry_budget':
-      return `for the retry budget of ${named('target')}`;
+      return `for the retry budget or backlog window of ${named('target')}`;
     case 'no_worker':
       return name === null ? 'with no worker connected' : `with no worker connected to \`${name}\``;
     case 'overlap':

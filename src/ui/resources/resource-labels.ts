@@ -79,7 +79,7 @@ const BLOCKER_LABELS: Readonly<Record<NonNullable<QueueResponse['blocked_by']>, 
   node_concurrency: 'node concurrency',
   namespace_quota: 'in-flight quota of the namespace',
   target_down: 'circuit breaker',
-  retry_budget: 'retry budget',
+  retry_budget: 'retry budget or backlog window',
   no_sender: 'scheduling paused, or no node available',
 };
 

@@ -74,6 +74,7 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
         <>
           <Outages usage={usage} />
           <LoweredSlots usage={usage} />
+          <BacklogWindows usage={usage} />
           <KeyFigures label="Key figures" figures={isRelay ? listBacklogFigures(usage) : listFigures(usage, terms)} />
           {isApp ? <WorkerProcesses page={page} target={target} /> : null}
           <QueuesPanel backlog={usage} hasNoWorker={hasNoWorker(usage)} />
@@ -133,6 +134,25 @@ function LoweredSlots({ usage }: { readonly usage: TargetUsageResponse }) {
     <Alert kind="warn" title={`Slots lowered from ${concurrency} to ${slots}`}>
       Requests have timed out in the host’s queue. The slots return as it responds. To override them, an operator can
       set a little more than its number of workers:
+      <div class="resource-name">
+        <code>xcron target set {shellQuote(target)} --concurrency N</code>
+      </div>
+    </Alert>
+  );
+}
+
+function BacklogWindows({ usage: { target, backlog_windows: windows } }: { readonly usage: TargetUsageResponse }) {
+  if (windows === undefined) return null;
+  return (
+    <Alert kind="warn" title="Backlog window active">
+      {windows.map(({ route, namespace, size, held }) => (
+        <div key={`${namespace} ${route}`} class="resource-name">
+          <code>{route}</code>
+          {namespace && ` in ${namespace}`}: {pluralize(size, 'run', 'runs')} at once, {formatCount(held)} held
+        </div>
+      ))}
+      Every request timed out, so the backlog is throttled. It speeds up as responses return. To override the window, an
+      operator can set a little more than the host’s number of workers:
       <div class="resource-name">
         <code>xcron target set {shellQuote(target)} --concurrency N</code>
       </div>

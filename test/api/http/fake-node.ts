@@ -198,6 +198,7 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
       queueStats: () => queues,
       queuedAtSenders: () => [],
       loweredTargets: () => new Map(),
+      backlogWindows: () => [],
     },
   };
   const common = {

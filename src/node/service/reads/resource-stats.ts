@@ -46,6 +46,7 @@ export interface TargetStats {
   readonly inFlight: number | null;
   readonly concurrency: number | null;
   readonly loweredConcurrency: number | undefined;
+  readonly backlogWindows: TargetStatus['backlogWindows'];
   readonly connectedSinceMs: number | null;
   readonly total: RequestSummary;
   /** Slowest first. */
@@ -188,11 +189,12 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
     const statuses = statusesByTarget.get(target) ?? [];
     const status = statuses.find((one) => one.target === target);
     const isKnown = leader !== null && (status !== undefined || !leader.isCut);
-    const isVisible = ({ target: name }: TargetStatus): boolean =>
+    const isVisible = ({ target: name }: Pick<TargetStatus, 'target'>): boolean =>
       scope.namespace === undefined ||
       name === target ||
       [...(tasks?.urlsByRoute.values() ?? [])].some((url) => targetMatchesUrl(name, url)) ||
       series.some(({ path }) => `${target}${path}` === name);
+    const windows = status?.backlogWindows?.filter(({ route }) => isVisible({ target: route }));
     // An HTTP target that has accepted a job has responded, but a worker keeps its slot until the job ends.
     const claims = (runsByTarget.get(target) ?? []).filter(
       ({ execution }) => isWorker || execution.state !== 'running',
@@ -207,6 +209,7 @@ function buildTargetStats(snapshot: ResourceSnapshot, latency: PathLatencyReport
       inFlight: usage === undefined ? null : Math.max(0, claims.length - (usage.queuedAtSenders[target] ?? 0)),
       concurrency: isWorker ? workerSlots : (getFixedConcurrency(meta.targets, target) ?? DEFAULT_TARGET_CONCURRENCY),
       loweredConcurrency: status?.loweredConcurrency,
+      backlogWindows: windows?.length ? windows : undefined,
       connectedSinceMs: status?.connected?.sinceMs ?? null,
       total: summarize(series),
       paths: [...Map.groupBy(series, ({ path }) => path)]

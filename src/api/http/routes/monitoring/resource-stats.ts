@@ -18,7 +18,12 @@ import type { ExecutionWithTask } from '../../../../node/service/reads/run-reads
 import { toLimitJson } from '../../../../tasks/cluster/named-limits.ts';
 import { WAIT_REASONS } from '../../../../tasks/runs/queue-kinds.ts';
 import { closedObject, countSchema, nullable, nullableEnum, optionalText } from '../../../admin/schema-builders.ts';
-import { jobQueueFields, loweredConcurrencyField } from '../../../admin/target-operations.ts';
+import {
+  backlogWindowsField,
+  jobQueueFields,
+  loweredConcurrencyField,
+  toWindowJson,
+} from '../../../admin/target-operations.ts';
 import { RESOURCE_NAME_CHARS_MAX, TARGET_NAME_CHARS_MAX } from '../../limits.ts';
 import { NAMESPACE_PATTERN } from '../../namespaces.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
@@ -132,6 +137,7 @@ const targetStatsSchema = closedObject({
   in_flight: nullable('integer', 'The number of requests in flight. Null if the leader has not reported its queues.'),
   concurrency: nullable('integer', 'The concurrency of the target, or the total of its connected workers.'),
   lowered_concurrency: loweredConcurrencyField,
+  backlog_windows: backlogWindowsField,
   connected_since: nullable('string', 'Since when a worker has been connected. Null if none is.'),
   ...requestFields,
   paths: Type.Array(closedObject(pathFields), {
@@ -153,6 +159,7 @@ const toTargetJson = (stats: TargetStats): BodyOf<typeof targetStatsSchema> => (
   in_flight: stats.inFlight,
   concurrency: stats.concurrency,
   lowered_concurrency: stats.loweredConcurrency,
+  backlog_windows: stats.backlogWindows?.map(toWindowJson),
   connected_since: toTimestamp(stats.connectedSinceMs),
   ...toRequestJson(stats.total),
   paths: stats.paths.map(toPathJson),
