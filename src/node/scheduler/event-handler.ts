@@ -138,13 +138,12 @@ export function handleEvent(parts: EventParts, event: TaskEvent): void {
 
 /**
  * Lets a manually triggered run pass an open circuit breaker as a trial. An `at_most_once` run must not be a trial,
- * so the breaker is probed instead. A due time also passes a backlog window. Other manual runs are not late, and so
- * are no backlog.
+ * so the breaker is probed instead. Any such run passes a backlog window.
  */
 function expedite(parts: EventParts, taskId: TaskId, run: number | null): void {
   const task = parts.projection.entities.task(taskId);
   if (task === undefined) return;
-  if (run === null) parts.retries.admitToWindow(task, run, parts.clock.nowMs());
+  parts.retries.admitToWindow(task, run, parts.clock.nowMs());
   const breaker = parts.health.breakerOf(task.definition);
   if (breaker?.state !== 'down') return;
   if (task.definition.delivery === 'at_most_once')

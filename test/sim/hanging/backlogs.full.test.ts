@@ -1,4 +1,23 @@
-/** The check `host-matrix` has the rows with three nodes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { measureBacklog } from './backlogs.ts';
 import { testBacklogs } from './matrix-tests.ts';
 
+// The check `host-matrix` has the rows with three nodes.
 testBacklogs(({ voters }) => voters === undefined);
+
+test('a batch that passes its window for over an hour causes no backlog alert', async () => {
+  const url = 'http://alerts.test/hook';
+  let alerts = null;
+  const { delayS } = await measureBacklog({
+    workers: 2,
+    stall: [0, 90],
+    groups: [{ tasks: 1_050, workS: [6, 6], fields: { timeout: '29s', on_failure: { url, waiting: true } } }],
+    setUp(cluster) {
+      alerts = cluster.hosts.serve(url, () => ({ status: 200, afterMs: 1 }));
+    },
+    steps: [[5_400, () => {}]],
+  });
+  assert.ok(delayS > 3_700 && delayS < 5_400, `${delayS} s`);
+  assert.deepEqual(alerts, []);
+});

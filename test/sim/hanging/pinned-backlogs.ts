@@ -39,7 +39,7 @@ export const COLLAPSES: readonly PinnedBacklog[] = [
     ...SHORT_TIMEOUT,
     voters: 3,
     steps: [[800, crash]],
-    pins: { repeated: 365, delayS: 1_671 },
+    pins: { repeated: 643, delayS: 2_040 },
   },
   {
     title: 'a second path is fast',

@@ -5,8 +5,8 @@ import { BacklogWindow } from '../../../../src/node/scheduler/breaker/backlog-wi
 const MINUTE_MS = 60_000;
 const START_MS = 1_000 * MINUTE_MS;
 
-function createWindow({ isLeading = true } = {}) {
-  const window = new BacklogWindow({ isLeading: () => isLeading, hasFixedConcurrency: () => false });
+function createWindow() {
+  const window = new BacklogWindow(() => false);
   const at = (minute) => START_MS + minute * MINUTE_MS;
   return {
     isActive: (minute) => window.isActive(at(minute)),
@@ -15,21 +15,19 @@ function createWindow({ isLeading = true } = {}) {
     },
     respond(minute, count, { isAdmitted = true } = {}) {
       for (let run = 0; run < count; run++) {
-        if (isAdmitted) window.admit(`${run}`, () => true);
+        if (isAdmitted) window.admit(`${run}`, at(minute), () => true);
         window.onResponse(`${run}`, at(minute) - 1_000, at(minute));
       }
     },
-    changeRole(minute) {
-      isLeading = !isLeading;
-      window.onRoleChanged(at(minute));
-    },
+    admit: (minute) => window.admit('first', at(minute), () => true),
+    loseLeadership: (minute) => window.onLeadershipLost(at(minute)),
   };
 }
 
 test('64 timeouts in a row start a window, unless they are long or were overtaken', () => {
   const route = createWindow();
   route.timeOut(0, 63);
-  route.respond(1, 1);
+  route.respond(1, 1, { isAdmitted: false });
   route.timeOut(1);
   route.timeOut(5, 64, 151_000);
   route.timeOut(5, 63);
@@ -46,6 +44,7 @@ for (const [responses, isAdmitted, endMinute] of [
   test(`after ${responses} responses to ${isAdmitted ? 'admitted' : 'other'} runs, a window ends in minute ${endMinute}`, () => {
     const route = createWindow();
     route.timeOut(0);
+    route.admit(0);
     route.respond(5, responses, { isAdmitted });
     assert.deepEqual([route.isActive(endMinute - 0.1), route.isActive(endMinute)], [true, false]);
   });
@@ -53,29 +52,33 @@ for (const [responses, isAdmitted, endMinute] of [
 test('a window that did not help is the only one in its hour', () => {
   const route = createWindow();
   route.timeOut(0);
+  route.admit(0);
   route.timeOut(59);
   assert.equal(route.isActive(59), false);
   route.timeOut(60);
   assert.equal(route.isActive(60), true);
 });
 
-for (const [title, isLeading, changes] of [
-  ['that a follower has observed', false, [20]],
-  ['that a lost election has interrupted', true, [1, 20]],
+for (const [title, wasLeading] of [
+  ['that has admitted no run, as on a follower,', false],
+  ['that a lost election has interrupted', true],
 ])
   test(`a window ${title} does not use up the hour`, () => {
-    const route = createWindow({ isLeading });
+    const route = createWindow();
     route.timeOut(0);
-    for (const minute of changes) route.changeRole(minute);
+    if (wasLeading) {
+      route.admit(0);
+      route.loseLeadership(1);
+    }
     assert.equal(route.isActive(20), false);
     route.timeOut(21);
     assert.equal(route.isActive(21), true);
   });
 
 test('a new leader gives an observed window ten minutes, which then count for the hour', () => {
-  const route = createWindow({ isLeading: false });
+  const route = createWindow();
   route.timeOut(0);
-  route.changeRole(9);
+  route.admit(9);
   assert.equal(route.isActive(18.9), true);
   route.timeOut(19);
   assert.equal(route.isActive(19), false);

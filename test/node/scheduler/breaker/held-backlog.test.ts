@@ -51,3 +51,15 @@ for (const [title, method, path, fields] of [
     await cluster.runUntil(142);
     assert.ok(countOpen() >= 10, `${countOpen()} open requests`);
   });
+
+test('manual retries pass a window, however long they wait for a slot', async () => {
+  const cluster = new SendingCluster();
+  const task = { route: `${HOST}/remind`, schedule: onceAt(DUE_S), respond: () => null, fields: { tags: ['all'] } };
+  const batch = [];
+  while (batch.length < 200) batch.push(await cluster.create(task));
+  await cluster.runUntil(HELD_S);
+  await cluster.send('POST', '/v1/tasks/bulk/retry', { filter: { tag: 'all' } });
+  await cluster.runUntil(HELD_S + 220);
+  const isUnsent = (requests) => requests.every(({ endedAtMs }) => endedAtMs !== null && endedAtMs < HELD_S * 1_000);
+  assert.equal(batch.filter(isUnsent).length, 0);
+});
