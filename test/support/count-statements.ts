@@ -32,6 +32,9 @@ export async function countStatements(
     flushAtEntities: Number.POSITIVE_INFINITY,
   });
   const counts = new Map<number, number>();
+  // A flush starts a new slice, with its own statements, whenever its time budget is used up.
+  const realNow = performance.now;
+  performance.now = () => 0;
   try {
     let flushedAtMs = 0;
     for (const [at, data] of entries.entries()) {
@@ -51,6 +54,7 @@ export async function countStatements(
     await projection.flush();
     return counts.set(entries.length, counter.runs);
   } finally {
+    performance.now = realNow;
     await projection.close();
     counter.stop();
     removeOwn(directory);
