@@ -88,7 +88,7 @@ function formatStatus(report: HealthReport, width?: number): readonly string[] {
   const rows = incidents.map((one) => [one.health, formatTitle(one), one.task_count, one.queued, one.since]);
   const advice = incidents.flatMap((incident) => {
     const { target, long_requests } = incident;
-    const text = long_requests ? LONG_REQUEST_ADVICE[long_requests] : adviseOnTimeouts(incident);
+    const text = adviseOnTimeouts(incident) ?? (long_requests && LONG_REQUEST_ADVICE[long_requests]);
     return text ? [escapeControlCharacters(`${target}: ${text}`)] : [];
   });
   return [

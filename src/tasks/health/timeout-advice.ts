@@ -9,9 +9,12 @@ interface ReportedCause {
   readonly cause?: string | null | undefined;
 }
 
-/** For an incident of a route on which everything times out. Overload and long work look alike, so it covers both. */
+/**
+ * For an incident of requests that time out. Overload and long work look alike, so it covers both. A collapsed route need
+ * not be down, because its first requests may have had responses.
+ */
 export function adviseOnTimeouts({ kind, target, cause }: ReportedCause): string | null {
-  if (kind !== 'target_down' || !target?.startsWith('http')) return null;
+  if ((kind !== 'target_down' && kind !== 'failed_runs') || !target?.startsWith('http')) return null;
   const isAtProxy = isGatewayTimeout(Number(cause?.replace('HTTP ', '')));
   if (cause !== 'timeout' && !isAtProxy) return null;
   const command = `xcron target set ${shellQuote(getTargetOrigin(target))} --concurrency N`;

@@ -86,7 +86,7 @@ function Cause({
 }: Pick<IncidentsPanelProps, 'client' | 'onChange'> & { readonly incident: Incident }) {
   const title = escapeBidiOverrides(formatIncident(incident));
   const filter = toDeadLetterFilter(incident);
-  const advice = incident.long_requests ? LONG_REQUEST_ADVICE[incident.long_requests] : adviseOnTimeouts(incident);
+  const advice = adviseOnTimeouts(incident) ?? (incident.long_requests && LONG_REQUEST_ADVICE[incident.long_requests]);
   return (
     <div class="incident-cause">
       <a class="row-link" href={incidentUrl(incident)}>

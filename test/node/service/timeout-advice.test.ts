@@ -23,6 +23,10 @@ for (const [where, response, remedy] of [
     assert.match(out, remedy);
   });
 
+test('runs that time out get the advice although their route is not down', () => {
+  assert.match(adviseOnTimeouts({ kind: 'failed_runs', target: HOST, cause: 'timeout' }), /--concurrency.*--timeout/);
+});
+
 test('other incidents get no advice on timeouts', () => {
   for (const other of [
     { cause: 'HTTP 502' },
