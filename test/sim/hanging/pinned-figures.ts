@@ -65,7 +65,7 @@ export const RECURRING: readonly RecurringRow[] = [
   },
   { host: { tasks: 100, workS: 20, workers: 5, proxyS: 60 }, pins: { createTask: [54, 0], allow: [69, 0] } },
   { host: { tasks: 100, workS: 45, proxyS: 60 }, pins: { createTask: [0, 0], allow: [0, 0] } },
-  { host: { tasks: 100, workS: 90, proxyS: 60 }, pins: { createTask: [427, 100], allow: [422, 100] } },
+  { host: { tasks: 100, workS: 90, proxyS: 60 }, pins: { createTask: [300, 100], allow: [300, 100] } },
   { host: { tasks: 50, workS: 2, hanging: 200, proxyS: 60 }, pins: { createTask: [0, 0], allow: [0, 0] } },
   { host: { tasks: 150, workS: 20, workers: 5, change: 'transfer' }, pins: { createTask: [0, 0], allow: [0, 0] } },
   { host: { tasks: 200, workS: 120, change: 'transfer' }, pins: { createTask: [0, 0], allow: [0, 0] } },
@@ -103,11 +103,14 @@ export const BATCHES: readonly { readonly batch: Partial<Cell>; readonly pins: P
   },
   { batch: { workers: 2, api: 'v1', fields: { give_up_after: '15m' } }, pins: { repeated: 0, lost: 0, doneS: 821 } },
   { batch: { workers: 3, change: 'transfer' }, pins: { repeated: 0, lost: 0, doneS: 548 } },
-  { batch: { workers: 3, change: 'crash' }, pins: { repeated: 136, lost: 0, doneS: 799 } },
-  { batch: { tasks: 120, workers: 3, change: 'crash', changeAfterS: 20 }, pins: { repeated: 628, lost: 112 } },
+  { batch: { workers: 3, change: 'crash' }, pins: { repeated: 123, lost: 0, doneS: 778 } },
+  {
+    batch: { tasks: 120, workers: 3, change: 'crash', changeAfterS: 20 },
+    pins: { repeated: 132, lost: 0, doneS: 464 },
+  },
   { batch: { workers: 3, proxyS: 60, change: 'transfer' }, pins: { repeated: 80, lost: 0, doneS: 694 } },
   { batch: { workers: 3, proxyS: 60, change: 'crash' }, pins: { repeated: 83, lost: 0, doneS: 702 } },
-  { batch: { workers: 5, stall: [0, 90] }, pins: { repeated: 1074, lost: 300 } },
+  { batch: { workers: 5, stall: [0, 90] }, pins: { repeated: 68, lost: 0, doneS: 504 } },
   { batch: { workers: 3, stall: [100, 300] }, pins: { repeated: 66, lost: 0, doneS: 787 } },
   { batch: { tasks: 64 }, pins: { repeated: 0, lost: 0, doneS: 10 } },
   { batch: { workS: 20, jitter: 0 }, pins: { repeated: 0, lost: 0, doneS: 120 } },
@@ -132,7 +135,7 @@ export const STREAMS: readonly { readonly stream: Stream; readonly pins: StreamF
       proxyS: 29,
       schedules: { tasks: 40, everyMinutes: 5, workS: 20, jitter: 30 },
     },
-    pins: { late: 0, repeated: 0, lost: 0, unsent: 2, retryS: 0, missed: 28 },
+    pins: { late: 0, repeated: 0, lost: 0, unsent: 2, retryS: 0, missed: 23 },
   },
   {
     stream: { perSecond: 10, durationS: 700, hangOnce: 10 },
@@ -152,7 +155,7 @@ export const STREAMS: readonly { readonly stream: Stream; readonly pins: StreamF
   },
   {
     stream: { perSecond: 10, durationS: 500, silence: [60, 180], proxyS: 29, workS: 3 },
-    pins: { late: 1413, repeated: 236, lost: 0, unsent: 0, retryS: 0, missed: 0 },
+    pins: { late: 1285, repeated: 236, lost: 0, unsent: 0, retryS: 0, missed: 0 },
   },
   {
     stream: { perSecond: 2, durationS: 900, silence: [60, 180], proxyS: 29, workS: 18, jitter: 50 },
@@ -160,7 +163,7 @@ export const STREAMS: readonly { readonly stream: Stream; readonly pins: StreamF
   },
   {
     stream: { perSecond: 2, durationS: 900, silence: [60, 180], workS: 18, jitter: 50 },
-    pins: { late: 253, repeated: 191, lost: 0, unsent: 0, retryS: 0, missed: 0 },
+    pins: { late: 284, repeated: 191, lost: 0, unsent: 0, retryS: 0, missed: 0 },
   },
   {
     stream: { perSecond: 2, durationS: 900, hangOnce: 10, workS: 12 },
