@@ -17,6 +17,7 @@ export const RELEASED_VERSIONS = [
   { commit: 'ad36193a', entryVersion: 14 },
   { commit: '6e31e405', entryVersion: 15 },
   { commit: '1d4a59bf', entryVersion: 16 },
+  { commit: '89c485ea', entryVersion: 16 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */
