@@ -11,6 +11,7 @@ import { checkFeatureGates, LEVEL_15_RELEASE } from './released/feature-gates.ts
 import { JOB_CLIENT_RELEASE, runReleasedJobTests } from './released/jobs.ts';
 import { checkKilledConversion } from './released/killed-conversion.ts';
 import { checkLargeResults, WHOLE_RUNS_RELEASE } from './released/large-results.ts';
+import { checkMaskedAlerts, UNMARKED_NOTIFICATIONS_RELEASE } from './released/masked-alerts.ts';
 import { describeWithReleases, testRollingUpgrade } from './released/release-suite.ts';
 
 describeWithReleases('compatibility with released versions', (workspace) => {
@@ -44,6 +45,9 @@ describeWithReleases('compatibility with released versions', (workspace) => {
 
   test(`new features are refused until the last ${LEVEL_15_RELEASE} member is upgraded, and alerts are sent or logged`, (t) =>
     checkFeatureGates(t, upgradeFrom(LEVEL_15_RELEASE)));
+
+  test(`a viewer cannot read the node's alert URL at any stage of an upgrade from ${UNMARKED_NOTIFICATIONS_RELEASE}`, (t) =>
+    checkMaskedAlerts(t, upgradeFrom(UNMARKED_NOTIFICATIONS_RELEASE)));
 
   for (const previous of RELEASED_VERSIONS.slice(-1)) testRollingUpgrade(workspace, previous);
 });

@@ -9,6 +9,7 @@ import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
 import type { FailureGroups } from '../../tasks/notifications/failure-groups.ts';
 import type { NotificationFormat } from '../../tasks/notifications/formats.ts';
 import { formatOf, getSendingLevel } from '../../tasks/notifications/formats.ts';
+import { markTaskUrl } from '../../tasks/notifications/node-alert.ts';
 import type { BacklogAlert } from '../../tasks/notifications/notification.ts';
 import { requireUnsent, toNotificationEvent } from '../../tasks/notifications/notification-task.ts';
 import { buildBacklogNotification, buildOutageNotification } from '../../tasks/notifications/outage-notification.ts';
@@ -231,6 +232,7 @@ export class OutageNotifier implements LeaderService {
         notified,
         nowMs,
         place,
+        featureLevelOf(this.#options.replica.core.configuration),
         this.#options.dashboardUrl?.(),
       );
       if (notifications.size === 0) continue;
@@ -315,6 +317,7 @@ function createBacklogNotifications(
   notified: ReadonlySet<string>,
   nowMs: number,
   place: (alert: BacklogAlert) => Placement,
+  level: number,
   dashboardUrl: string | null = null,
 ): ReadonlyMap<string, TaskCreated | TaskUpdated> {
   const hasWaitedLong = ({ waitingSinceMs }: NotifiableWaitingRun): boolean =>
@@ -338,7 +341,7 @@ function createBacklogNotifications(
         placement.summary,
         dashboardUrl,
       );
-      return [url, toNotificationEvent(placement, definition, nowMs)];
+      return [url, toNotificationEvent(placement, markTaskUrl(definition, level), nowMs)];
     }),
   );
 }

@@ -44,7 +44,7 @@ export interface TaskFilter extends NameFilter {
    * only.
    */
   readonly search?: string;
-  /** `search` ignores the URLs of the tasks whose first tag is this one. */
+  /** `search` ignores the URLs of the tasks whose first tag is this one, unless they have `hasTaskUrl`. */
   readonly hiddenUrlTag?: string;
   /** If true, the newest tasks come first. Otherwise tasks are listed in the order of their creation. */
   readonly newestFirst?: boolean;
@@ -90,7 +90,7 @@ export function createTaskPredicate(filter: TaskFilter): (task: TaskSummary) => 
     if (filter.limit !== undefined && task.definition.limit !== filter.limit) return false;
     if (filter.target !== undefined && !matchesTarget(filter.target, task.definition)) return false;
     const { callback, ...named } = task.definition;
-    const hidesUrl = filter.hiddenUrlTag !== undefined && named.tags[0] === filter.hiddenUrlTag;
+    const hidesUrl = filter.hiddenUrlTag !== undefined && named.tags[0] === filter.hiddenUrlTag && !named.hasTaskUrl;
     const texts = [hidesUrl ? null : callback.url, named.key, named.name];
     if (search !== undefined && !texts.some((text) => caseFoldAscii(text ?? '').includes(search))) return false;
     return matchesNameFilter(task.definition, filter);

@@ -36,6 +36,8 @@ export interface TaskDraft extends DraftFields {
   readonly initial?: InitialState;
   /** The kind of `timeoutMs` (fields/timeout-kind.ts). Leaders ignore it below feature level 15. */
   readonly timeoutKind?: TimeoutKind | undefined;
+  /** No client can set it (notifications/node-alert.ts). Leaders ignore it below feature level 17. */
+  readonly hasTaskUrl?: true | undefined;
   readonly name: string | null;
   readonly tags: readonly string[];
   readonly schedule: string;

@@ -104,7 +104,8 @@ export function decideCreate(
   const { nextAtMs, isSkipped } = planned.value;
   const { idempotency, memory } = command;
   const key = getNamespacedKey(command.draft);
-  const draft = command.draft.timeoutMs == null ? command.draft : resolveCreatedTimeout(command.draft, context.level);
+  const timed = command.draft.timeoutMs == null ? command.draft : resolveCreatedTimeout(command.draft, context.level);
+  const draft = context.level >= FEATURE_LEVELS.notificationOwners ? timed : { ...timed, hasTaskUrl: undefined };
   const created: TaskCreated = {
     type: 'TaskCreated',
     taskId,
@@ -666,13 +667,13 @@ export function qualifyCalendarNames(
  * form.
  */
 export function buildDefinition(draft: TaskDraft, schedule: Schedule): TaskDefinition {
-  const { namespace, key, name, tags, callback, retry, misfire, overlap, delivery, completion } = draft;
+  const { namespace, key, name, tags, callback, retry, misfire, overlap, delivery, completion, hasTaskUrl } = draft;
   const required = { name, tags, schedule, callback, retry, misfire, overlap, delivery };
   // A deadline only applies to a target that reports its result later, or to a worker that signals progress.
   const dropsDeadline = draft.deadlineMs != null && completion !== 'report' && destinationOf(draft).kind === 'http';
   const normalized = dropsDeadline ? { ...draft, deadlineMs: null } : draft;
   const identity = { ...(namespace === undefined ? {} : { namespace }), ...(key == null ? {} : { key }) };
-  const definition = storeDraftFields(normalized, { ...identity, ...required });
+  const definition = storeDraftFields(normalized, { ...identity, ...required, ...(hasTaskUrl && { hasTaskUrl }) });
   return draft.timeoutKind === undefined ? definition : storeTimeoutKind(draft, definition);
 }
 

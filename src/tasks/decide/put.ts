@@ -121,6 +121,7 @@ export function changedFields(before: TaskDefinition, after: TaskDefinition): re
   const other = definitionToDraft(after);
   const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskDraftKey[];
   return fields.filter((field) => {
+    if (field === 'hasTaskUrl') return false;
     // Another kind counts as a change of the timeout.
     if (field === 'timeoutKind') return false;
     if (field === 'timeoutMs') return one.timeoutMs !== other.timeoutMs || one.timeoutKind !== other.timeoutKind;

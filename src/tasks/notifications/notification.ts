@@ -11,6 +11,7 @@ import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
 import type { FailureGroups } from './failure-groups.ts';
 import { formatOf, getSendingLevel } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
+import { markTaskUrl } from './node-alert.ts';
 import {
   buildNotificationTask,
   type NotificationLabels,
@@ -60,7 +61,8 @@ export function addNotifications(
     const { taskId, summary } = placeMessage(task, end, call, context);
     // A summary must not announce the recovery of a decision that is rejected.
     for (const id of summary?.lines?.unconfirmedIds ?? []) recoveries.push({ type: 'failure-untold', taskId: id });
-    const definition = buildRunNotification(task, execution, end, call, context, summary);
+    const built = buildRunNotification(task, execution, end, call, context, summary);
+    const definition = call.isDefault === true ? built : markTaskUrl(built, context.level);
     return toNotificationEvent({ taskId, summary }, definition, context.nowMs);
   });
   return {

@@ -35,6 +35,27 @@ test('an operator can read and search the alert URL of the node, but an editor c
   assert.doesNotMatch(trace.text, HIDDEN);
 });
 
+test("an editor finds and retries a notification by its task's own URL, but not the node's by a prefix", async (t) => {
+  const { node, origin, editor, read } = await setUp(t);
+  const url = `${origin}/orders/done`;
+  const task = { schedule: 'now', key: 'order', callback: { url: node.target }, on_success: { url } };
+  await node.call(editor, 'POST', '/v1/tasks', task);
+  await node.clock.advance('2s');
+  await node.call(editor, 'POST', '/v1/notifications/test', { task: 'key:order', on: 'success' });
+  await node.call(editor, 'POST', '/v1/notifications/test', { task: 'key:order' });
+  await node.clock.advance('2s');
+  const { items } = JSON.parse(await read(editor, '/v1/tasks?search=orders/done'));
+  assert.deepEqual(
+    items.map(({ callback }) => callback.url),
+    [url, url],
+  );
+  await node.call(editor, 'PATCH', `/v1/tasks/${items[0].id}`, { name: 'renamed' });
+  assert.doesNotMatch(await read(editor, '/v1/tasks'), HIDDEN);
+  const retry = async (target: string) =>
+    (await node.call(editor, 'POST', '/v1/dead-letters/retry', { filter: { target } })).matched;
+  assert.deepEqual([await retry(`${origin}/private`), await retry(url)], [0, 2]);
+});
+
 test('an editor can only replace a masked URL, and the former URL stays hidden', async (t) => {
   const { node, origin, editor, read, path } = await setUp(t);
   const patch = (body: object) => node.send(editor, { method: 'PATCH', path, body });

@@ -81,6 +81,7 @@ const OPTIONAL_FIELDS: ReadonlyMap<string, Validator> = new Map([
   ['jobType', isText],
   ['isTimeoutAutomatic', (value) => value === true],
   ['hasJobRetention', (value) => value === true],
+  ['hasTaskUrl', (value) => value === true],
   ...TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored }]) =>
     typeof position === 'number' ? [[member, isValidStored] as const] : [],
   ),

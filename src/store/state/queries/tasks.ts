@@ -300,7 +300,8 @@ function buildScan(filter: TaskFilter, index: TaskIndex, exclusion: TableLookup,
       (member) => `definition ->> '$.definition.${member}' LIKE @search ESCAPE '\\'`,
     );
     if (filter.hiddenUrlTag !== undefined)
-      searched[0] += ` AND definition ->> '$.definition.tags[0]' IS NOT @hiddenUrlTag`;
+      searched[0] += ` AND (definition ->> '$.definition.tags[0]' IS NOT @hiddenUrlTag
+        OR definition ->> '$.definition.hasTaskUrl' IS 1)`;
     // Only the few definitions that contain the text somewhere are parsed.
     conditions.push(summaryMatches(`iif(definition LIKE @searchInJson ESCAPE '\\', ${searched.join(' OR ')}, 0)`));
   }

@@ -114,10 +114,17 @@ export const testNotificationRoute = defineRoute({
         ? draftMailTest(to, body, tags, defaults, usesNodeUrl(input, task) ? null : taskRules)
         : draftRequestTest({ ...to, ...(signature !== undefined && { signature }) }, body, tags, defaults, taskRules);
     if (!draft.ok) return draft.error;
+    // A URL from the request stays masked, because an operator may be trying it for the node.
+    const hasTaskUrl = task !== null && !usesNodeUrl(input, task);
     const outcome = await node.submit(
       {
         type: 'CreateTask',
-        draft: { ...draft.value, ...(successIf && { successIf }), ...(namespace === undefined ? {} : { namespace }) },
+        draft: {
+          ...draft.value,
+          ...(successIf && { successIf }),
+          ...(hasTaskUrl && { hasTaskUrl }),
+          ...(namespace === undefined ? {} : { namespace }),
+        },
         idempotency: null,
       },
       requestContext,
