@@ -106,9 +106,10 @@ export class StreamCheck {
       const passage = Buffer.from(passages.get(forbidden) ?? '').toString();
       return passage === '' ? rejection : { ...rejection, match: { text: forbidden, passage, charset } };
     }
-    const mayBeGarbled = (text: string): boolean => hasInvalidBytes && /\P{ASCII}/u.test(text);
-    const lacking = this.#rule.contains?.find((text) => missing.has(text) && !mayBeGarbled(text));
+    const lacking = this.#rule.contains?.find((text) => missing.has(text));
     if (lacking !== undefined) return rejectMismatch('contains', `the body lacks ${JSON.stringify(lacking)}`);
+    // One word in another charset could be the forbidden one.
+    const mayBeGarbled = (text: string): boolean => hasInvalidBytes && /\P{ASCII}/u.test(text);
     return missing.values().some(mayBeGarbled) ? rejectUnchecked(`is not valid ${charset.toUpperCase()}`) : null;
   }
 }

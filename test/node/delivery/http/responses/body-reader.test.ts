@@ -232,14 +232,15 @@ test('a body that is compressed by a transfer coding is checked too', async (t) 
 const splitBytes = (bytes: Buffer): Buffer[] => [...bytes].map((byte) => Buffer.of(byte));
 const LOG = 'imported a row\n'.repeat(300);
 
-test('a page is decoded by its meta charset, and invalid bytes cannot hide a non-ASCII text', async () => {
+test('a page is decoded by its meta charset, and invalid bytes cannot hide a forbidden text', async () => {
   const rule = { notContains: ['失败'] };
   for (const [bytes, successIf, verdict] of [
     [toGbk('<!-- <meta charset=big5> --><meta charset="gbk">失败'), rule, 'mismatch'],
     [toGbk(`<META http-equiv=Content-Type content="text/html; charset=gb2312">${LOG}败`), rule, undefined],
     [toUtf8('<meta charset="gbk">José'), { contains: ['José'] }, undefined],
     [toGbk('失败'), rule, 'unchecked'],
-    [toGbk('失败'), { contains: ['失败'] }, 'unchecked'],
+    [toGbk('失败'), { contains: ['失败'] }, 'mismatch'],
+    [toUtf8('错误').subarray(0, -1), { ...rule, contains: ['成功'] }, 'mismatch'],
     [toGbk('失败'), { ...rule, contains: ['done'] }, 'mismatch'],
     [toGbk('失败'), NO_ERROR, undefined],
     [toUtf8('\ufffd'), rule, undefined],
