@@ -1,17 +1,21 @@
 import { HOUR_MS } from '../../lib/base/time-units.ts';
+import { setBounded } from '../../lib/collections/recent-map.ts';
 import type { ProblemCheck } from '../../tasks/cluster/problems.ts';
 import type { Attempt } from '../../tasks/execution.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
 import { mayBeNodeAlert } from '../../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
-import type { TaskSummary } from '../../tasks/task-summary.ts';
+import type { TaskId } from '../../tasks/task.ts';
+import type { DefinitionSummary, TaskSummary } from '../../tasks/task-summary.ts';
 import type { NodeContext } from '../replication/node-context.ts';
+import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { LeaderEvents } from './events.ts';
 
 interface AlertChannelOptions extends Pick<NodeContext, 'projection' | 'meta' | 'clock'> {
   readonly urls: Readonly<Record<'failure' | 'target' | 'problem', string | null>>;
   readonly events: Pick<LeaderEvents, 'alertChannelChanged'>;
+  readonly health: Pick<TargetHealthTracker, 'breakerOf'>;
 }
 
 type Failure = Pick<Attempt, 'status' | 'error'>;
@@ -20,14 +24,15 @@ type Outcomes = Map<string, (Failure & { readonly atMs: number }) | null>;
 
 /** An alert is retried about five times by then. */
 const FAILING_AFTER_MS = 30_000;
-/** How many of the newest notifications a new leader reads. */
+/** How many of the newest notifications a new leader reads, and how many unsent alerts it tracks. */
 const RECALLED_TASKS_MAX = 500;
 
-/** Finds the node's own URLs at which an alert has failed, and none has succeeded since. */
+/** Finds the node's own URLs at which an alert has failed or is held, and none has succeeded since. */
 export class AlertChannels {
   readonly #options: AlertChannelOptions;
   /** The name of each URL. Settings that share a URL are one channel. */
   readonly #names = new Map<string, string>();
+  readonly #unsent = new Map<TaskId, DefinitionSummary>();
   #term = { outcomes: new Map() as Outcomes, logged: new Set<string>(), hasRecalled: false };
 
   constructor(options: AlertChannelOptions) {
@@ -37,6 +42,7 @@ export class AlertChannels {
   }
 
   onTermStarted(): void {
+    this.#unsent.clear();
     this.#term = { outcomes: new Map(), logged: new Set(), hasRecalled: false };
   }
 
@@ -44,8 +50,12 @@ export class AlertChannels {
     if (this.#names.size === 0) return;
     for (const [at, { events }] of pairs.entries())
       for (const event of events) {
+        if (results[at]?.applied !== true) continue;
+        if (event.type === 'TaskCreated') this.#trackUnsent(event);
+        if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#unsent.delete(event.taskId);
         const isFailure = event.type === 'AttemptFailed' || event.type === 'ExecutionFailed';
-        if ((!isFailure && event.type !== 'ExecutionSucceeded') || results[at]?.applied !== true) continue;
+        if (!isFailure && event.type !== 'ExecutionSucceeded') continue;
+        this.#unsent.delete(event.taskId);
         const task = this.#options.projection.entities.task(event.taskId);
         if (task !== undefined && this.#isAlert(task))
           record(this.#term.outcomes, task, isFailure ? event : null, atMs);
@@ -68,8 +78,8 @@ export class AlertChannels {
     const subject = `--on-${name}-url`;
     // Otherwise the notification of this problem could end it, and that of its end could start it again.
     const key = { kind: 'alerts_failing', subject, isSilent: url === urls.problem } as const;
-    const failure = outcomes.get(url);
-    const listed = failure === null ? undefined : this.#findProblem(url);
+    const failure = outcomes.get(url) ?? this.#findHold(url);
+    const listed = outcomes.get(url) === null ? undefined : this.#findProblem(url);
     let text = listed?.text;
     if (failure && clock.nowMs() - failure.atMs >= FAILING_AFTER_MS) {
       // A response can repeat the URL, so it is not quoted.
@@ -82,6 +92,18 @@ export class AlertChannels {
     return text === undefined ? { ...key, state: 'ok' } : { ...key, state: 'failed', text };
   }
 
+  #trackUnsent({ taskId, definition }: Pick<TaskSummary, 'taskId' | 'definition'>): void {
+    if (this.#isAlert({ definition }) && !isTest(definition))
+      setBounded(this.#unsent, taskId, definition, RECALLED_TASKS_MAX);
+  }
+
+  /** If other tasks have opened the circuit breaker of its target, an alert waits without an attempt. */
+  #findHold(url: string) {
+    const alert = this.#unsent.values().find(({ callback }) => callback.url === url);
+    const breaker = alert && this.#options.health.breakerOf(alert);
+    return breaker?.state === 'down' ? { status: null, error: breaker.reason, atMs: breaker.sinceMs } : null;
+  }
+
   /** Reads the outcomes that an earlier leader may not have acted on. Older ones may have lost their successors. */
   async #recall(): Promise<Outcomes> {
     const { projection, clock } = this.#options;
@@ -89,6 +111,7 @@ export class AlertChannels {
     const ended: { task: TaskSummary; attempt: Attempt; atMs: number }[] = [];
     for (const task of await projection.listTaskSummaries(filter, null, RECALLED_TASKS_MAX)) {
       if (!this.#isAlert(task)) continue;
+      if (task.nextAtMs !== null) this.#trackUnsent(task);
       const sinceMs = this.#findProblem(task.definition.callback.url)?.sinceMs ?? clock.nowMs() - HOUR_MS;
       for (const attempt of (await projection.readExecution(task.taskId, task.runCount))?.attempts ?? []) {
         const atMs = attempt.endedAtMs ?? 0;
@@ -102,7 +125,7 @@ export class AlertChannels {
     return outcomes;
   }
 
-  #isAlert({ definition }: TaskSummary): boolean {
+  #isAlert({ definition }: Pick<TaskSummary, 'definition'>): boolean {
     return mayBeNodeAlert(definition) && this.#names.has(definition.callback.url);
   }
 
@@ -113,10 +136,12 @@ export class AlertChannels {
   }
 }
 
+const isTest = ({ name }: DefinitionSummary): boolean => name === 'test notification';
+
 /** A test can end a problem but starts none, because it may try another format, and its sender sees the failure. */
 function record(outcomes: Outcomes, { definition }: TaskSummary, failure: Failure | null, atMs: number): void {
   const { url } = definition.callback;
   if (failure === null) outcomes.set(url, null);
-  else if (definition.name !== 'test notification' && !outcomes.get(url))
+  else if (!isTest(definition) && !outcomes.get(url))
     outcomes.set(url, { status: failure.status, error: failure.error, atMs });
 }

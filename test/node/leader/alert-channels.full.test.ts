@@ -6,11 +6,17 @@ import { START_MS } from '../../tasks/scenario.ts';
 const CHAT = 'http://chat.test/private-topic';
 const PAGER = 'http://pager.test/';
 
-async function start(t: TestContext, nodeIds: readonly string[], status: number, onProblemUrl = PAGER) {
+async function start(
+  t: TestContext,
+  nodeIds: readonly string[],
+  status: number,
+  onProblemUrl = PAGER,
+  onFailureUrl = CHAT,
+) {
   const logged: (string | null)[] = [];
   const served = await serveCluster(nodeIds, START_MS, undefined, {
     events: { alertChannelChanged: (_, problem) => logged.push(problem) },
-    settingsOf: () => ({ onFailureUrl: CHAT, onProblemUrl }),
+    settingsOf: () => ({ onFailureUrl, onProblemUrl }),
   });
   const { cluster, clock, request } = served;
   t.after(async () => {
@@ -24,7 +30,7 @@ async function start(t: TestContext, nodeIds: readonly string[], status: number,
     await clock.advance(200);
   };
   return {
-    ...{ ...served, logged, statuses },
+    ...{ ...served, logged, statuses, post },
     failTask: () => post('/v1/tasks', { schedule: 'now', retry: { attempts: 1 }, callback: { url: 'http://a.test/' } }),
     sendTest: () => post('/v1/notifications/test', { url: CHAT }),
     async problemsAfter(seconds: number) {
@@ -84,3 +90,20 @@ test('a brief failure is no problem, and two broken channels cause one alert', a
   assert.deepEqual(await problemsAfter(400), ['--on-failure-url', '--on-problem-url']);
   assert.deepEqual(notified(), ['started']);
 });
+
+for (const hasElection of [false, true])
+  test(`an open circuit breaker is a problem once it holds an alert (election: ${hasElection})`, async (t) => {
+    const { post, failTask, loseLeader, problemsAfter, notified } = await start(
+      t,
+      ['n1'],
+      200,
+      PAGER,
+      'xcron://ops/alert',
+    );
+    await post('/v1/tasks', { schedule: 'now', callback: { url: 'xcron://ops/other' } });
+    assert.deepEqual(await problemsAfter(60), []);
+    await failTask();
+    if (hasElection) await loseLeader();
+    assert.deepEqual(await problemsAfter(110), ['--on-failure-url']);
+    assert.deepEqual(notified(), ['started']);
+  });
