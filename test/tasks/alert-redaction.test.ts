@@ -27,6 +27,10 @@ const REQUESTS = [
   (token: string) => ({ url: `${ORIGIN}/cron/${encodeURIComponent(token)}` }),
   (token: string) => ({ url: `${ORIGIN}/cron?lang=en&t=${encodeURIComponent(token)}` }),
   (token: string) => ({ url: `${ORIGIN}/cron?${encodeURIComponent(token)}` }),
+];
+const CREDENTIAL_REQUESTS = [
+  (token: string) => ({ url: `${ORIGIN}/cron?passphrase=${encodeURIComponent(token)}` }),
+  (token: string) => ({ url: `${ORIGIN}/cron?t=${encodeURIComponent(token)}`, headers: { 'x-shop': token } }),
   (token: string) => ({ headers: { 'x-shop': token } }),
   (token: string) => ({ headers: { Authorization: `Bearer ${token}` } }),
   (token: string) => ({ headers: { authorization: `Basic ${btoa(`ops:${token}`)}` } }),
@@ -41,17 +45,28 @@ const ENCODINGS = [
 const RESPONSES = [{}, { status: 200, verdict: 'mismatch' }, { thrown: { errorType: 'Error' } }];
 
 randomizedTest('no alert has a token of its request, however the target repeats or cuts it', () => {
-  // Only the token has the letters Q and J.
+  // Only the token has the letters Q, J, q and z.
   const tokens = fc.stringMatching(/^Q7[QJ0-9+/=&<"_.-]{6,40}J$/);
-  const choices = [REQUESTS, ENCODINGS, ENCODINGS, RESPONSES, RECIPIENTS].map((list) => fc.constantFrom(...list));
+  const passphrases = fc.stringMatching(/^[qz]{4,8}(?:[-_./][qz]{3,8}){1,4}$/);
+  const secrets = fc.oneof(
+    fc.tuple(tokens, fc.constantFrom(...REQUESTS, ...CREDENTIAL_REQUESTS)),
+    fc.tuple(passphrases, fc.constantFrom(...CREDENTIAL_REQUESTS)),
+  );
+  const choices = [ENCODINGS, ENCODINGS, RESPONSES, RECIPIENTS].map((list) => fc.constantFrom(...list));
   fc.assert(
-    fc.property(tokens, fc.nat(210), fc.nat(40), ...choices, (token, padding, cut, embed, inner, outer, kind, to) => {
-      const parts = [token, token.slice(0, 8 + cut), token.slice(-8 - cut), token.slice(0, 4 + cut)];
-      const excerpt = ['x'.repeat(padding), ...parts.map((part) => outer(inner(part)))].join(' and ');
-      const body = alertOf(embed(token), { ...kind, excerpt }, to);
-      assert.doesNotMatch(to.format === 'json' ? body.text : JSON.stringify(body), /[QJ]/);
-    }),
-    { numRuns: 500 },
+    fc.property(
+      secrets,
+      fc.nat(210),
+      fc.nat(40),
+      ...choices,
+      ([token, embed], padding, cut, inner, outer, kind, to) => {
+        const parts = [token, token.slice(0, 8 + cut), token.slice(-8 - cut), token.slice(0, 4 + cut)];
+        const excerpt = ['x'.repeat(padding), ...parts.map((part) => outer(inner(part)))].join(' and ');
+        const body = alertOf(embed(token), { ...kind, excerpt }, to);
+        assert.doesNotMatch(to.format === 'json' ? body.text : JSON.stringify(body), /[QJqz]/);
+      },
+    ),
+    { numRuns: 1_000 },
   );
 });
 
@@ -79,4 +94,21 @@ test('an alert hides a binary value, another case, and the literal part beside a
 test('a masked word does not make an alert quote the URL of a redirect', () => {
   const excerpt = 'Redirects to https://sso.example/login?ticket=ST99';
   assert.match(alertOf({ url: `${ORIGIN}/?do=updateRedirects` }, { excerpt }).text, /with 400\n/);
+});
+
+test('a phrase of the URL is masked only as a whole', () => {
+  for (const [prefix, phrase, error] of [
+    ['/cron/', 'send-subscription-renewal-reminders', 'table subscription_reminders is locked'],
+    ['/?route=', 'cron/database/backup', 'Database backup failed in cron'],
+    ['/?route=', 'cron%2Fdatabase%2Fbackup', 'Database backup failed'],
+  ])
+    for (const encode of ENCODINGS)
+      assert.equal(quote({ url: ORIGIN + prefix + phrase }, `${encode(phrase)}: ${error}`), `*: ${error}`);
+});
+
+test('a verdict keeps its own words, but no token that the rule quotes', () => {
+  const verdict = 'Status 200, but success_if.contains failed: the body lacks';
+  const response = { status: 200, verdict: 'mismatch', excerpt: `${verdict} "s3cret"\nfailed` };
+  const { text } = alertOf({ url: `${ORIGIN}/?only=failed&notify=success&t=s3cret` }, response);
+  assert.ok(text.includes(`(${verdict} "*"): *`), text);
 });

@@ -45,9 +45,12 @@ const FRAGMENT_CHARS = 8;
 /** Keeps all offsets: only this letter has a longer lower case. */
 const foldCase = (text: string): string => text.replaceAll('İ', 'i').toLowerCase();
 
-/** Replaces with `*` each value, each fragment of one, and a prefix at the end of the text, in any case and escaping. */
-export function maskValues(text: string, values: readonly string[]): string {
-  if (values.length === 0) return text.toWellFormed();
+/**
+ * Replaces with `*` each value, each fragment of one, and a prefix at the end of the text, in any case and escaping.
+ * `phrases` are replaced only as a whole.
+ */
+export function maskValues(text: string, values: readonly string[], phrases: readonly string[] = []): string {
+  if (values.length + phrases.length === 0) return text.toWellFormed();
   const fragments = new Set<string>();
   const forms = [...new Set(values.flatMap((value) => [value, ...unescapedFormsOf(value)]))].map(foldCase);
   for (const form of forms)
@@ -60,6 +63,10 @@ export function maskValues(text: string, values: readonly string[]): string {
   };
   const unescaped = decodeEscapes(text);
   const folded = { raw: foldCase(text), unescaped: foldCase(unescaped.text) };
+  for (const phrase of phrases.flatMap(unescapedFormsOf))
+    search(folded.unescaped, foldCase(phrase), unescaped.unfinishedAt, (from, end, isTruncated) => {
+      if (!isTruncated) mark(unescaped.from[from], unescaped.to[end - 1]);
+    });
   for (let chars = PARTIAL_SECRET_CHARS_MIN; chars <= FRAGMENT_CHARS; chars += 1)
     for (let at = 0, end = chars; end <= text.length; at += 1, end += 1) {
       if (fragments.has(folded.raw.slice(at, end))) mark(at, end);

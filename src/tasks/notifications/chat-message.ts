@@ -4,8 +4,12 @@
  * The time of the event and the optional link follow the text, so that no cut removes them.
  */
 
+import { WORD } from './linkable-words.ts';
+
 export interface ChatMessage {
   readonly text: string;
+  /** The words of the text whose URLs stay intact. */
+  readonly linkableWords?: ReadonlySet<string> | undefined;
   /** The time of the event. Retries can reorder messages, so each one states it. */
   readonly atMs: number;
   /** A page of the dashboard. Its parameters must be percent-encoded. */
@@ -27,7 +31,10 @@ const URL_PUNCTUATION = /(?<=https?):(?=\/\/)|\.(?=\p{L}[\p{L}\d-]{1,62}(?::\d+)
  * The preview of a callback's URL would run its job. Slack has fields against previews, but other services that accept
  * its format ignore or reject them.
  */
-const interruptUrls = (text: string): string => text.replace(URL_PUNCTUATION, `$&${ZERO_WIDTH_SPACE}`);
+const interruptUrls = (text: string, linkableWords?: ReadonlySet<string>): string =>
+  text.replace(WORD, (word) =>
+    linkableWords?.has(word) ? word : word.replace(URL_PUNCTUATION, `$&${ZERO_WIDTH_SPACE}`),
+  );
 
 /**
  * Slack uses `&`, `<` and `>` for mentions and links, and decodes only these three entities:
@@ -37,9 +44,9 @@ const interruptUrls = (text: string): string => text.replace(URL_PUNCTUATION, `$
  * https://developers.mattermost.com/integrate/webhooks/incoming/
  * https://developers.mattermost.com/integrate/slash-commands/slack
  */
-export const buildSlackMessage = ({ text, atMs, link }: ChatMessage) => ({
+export const buildSlackMessage = ({ text, linkableWords, atMs, link }: ChatMessage) => ({
   text:
-    escapeEntities(interruptUrls(text)).replace(MENTION_OR_LINK, `$&${ZERO_WIDTH_SPACE}`) +
+    escapeEntities(interruptUrls(text, linkableWords)).replace(MENTION_OR_LINK, `$&${ZERO_WIDTH_SPACE}`) +
     `\n${formatEventTime(atMs)}` +
     (link ? `\n<${escapeEntities(link.url)}|${link.label}>` : ''),
 });
@@ -53,15 +60,19 @@ const DISCORD_CONTENT_CHARS_MAX = 2_000;
  * backslashes inside a URL that it links.
  */
 const DISCORD_MARKUP = /[\\*_~`|<>[\]@]|(?<=^ *)[#+-]|(?<=^ *\d+)\.(?= )|:(?=\/\/|[\w+-]+:)/gm;
+const DISCORD_URL = /https?:\/\/[^\\*`|<>[\]]+/gi;
 
 /**
  * Discord rejects longer content, and suppresses all mentions if `allowed_mentions.parse` is empty:
  * https://docs.discord.com/developers/resources/webhook#execute-webhook
  */
-export function buildDiscordMessage({ text, atMs, link }: ChatMessage) {
+export function buildDiscordMessage({ text, linkableWords, atMs, link }: ChatMessage) {
   const linkLine = link && link.url.length < DISCORD_CONTENT_CHARS_MAX / 2 ? `\n<${link.url}>` : '';
   const suffix = `\n${formatEventTime(atMs)}${linkLine}`;
-  const escaped = text.slice(0, DISCORD_CONTENT_CHARS_MAX + 1).replace(DISCORD_MARKUP, '\\$&');
+  const shown = text.slice(0, DISCORD_CONTENT_CHARS_MAX + 1);
+  const blankUrls = (word: string): string => word.replace(DISCORD_URL, (url) => ' '.repeat(url.length));
+  const withoutLinks = shown.replace(WORD, (word) => (linkableWords?.has(word) ? blankUrls(word) : word));
+  const escaped = shown.replace(DISCORD_MARKUP, (mark, at: number) => (withoutLinks[at] === ' ' ? mark : `\\${mark}`));
   const content = truncateEscaped(escaped, DISCORD_CONTENT_CHARS_MAX - suffix.length) + suffix;
   return { content, allowed_mentions: { parse: [] } };
 }
@@ -92,9 +103,13 @@ function fitToBytes(text: string, suffix: string, bytesMax: number): string {
 /** Even in plain text, services expand `@name`, `<@id>`, `<at …>`, `<a …>` and `[…](…)`, which have no escape. */
 export const interruptMarkup = (text: string): string => text.replace(/[@<]|\](?=[(:])/g, `$&${ZERO_WIDTH_SPACE}`);
 
-export function buildPlainText({ text, atMs, link }: ChatMessage, bytesMax = TEXT_BYTES_MAX): string {
+export function buildPlainText({ text, linkableWords, atMs, link }: ChatMessage, bytesMax = TEXT_BYTES_MAX): string {
   const linkLine = link && link.url.length < bytesMax / 4 ? `\n${link.url}` : '';
-  return fitToBytes(PREFIX + interruptMarkup(interruptUrls(text)), `\n${formatEventTime(atMs)}${linkLine}`, bytesMax);
+  return fitToBytes(
+    PREFIX + interruptMarkup(interruptUrls(text, linkableWords)),
+    `\n${formatEventTime(atMs)}${linkLine}`,
+    bytesMax,
+  );
 }
 
 /** Bounds the size that the blocks add to a card. The last block has all remaining lines. */

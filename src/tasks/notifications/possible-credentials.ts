@@ -12,6 +12,8 @@ const PUBLIC_HEADER = /^(?:accept(?:-.+)?|cache-control|content-.+|host|origin|u
 /** In a path, the braces are percent-encoded. */
 const SECRET_REFERENCE = /\$(?:\{|%7B)secret:[\w.-]*(?:\}|%7D)/;
 const BASIC_LOGIN = /^basic +((?:[a-z\d+/]{4})*(?:[a-z\d+/]{2,3})?)=*$/i;
+/** Lower-case words with separators, such as `cron/database/backup`. A longer word is probably random. */
+const PHRASE = /^\/?[a-z]{1,15}(?:(?:[-_/.,: ]|%2[0CFcf]|%3[Aa]){1,2}[a-z]{1,15})+\/?$/;
 
 type NamedValue = readonly [name: string, value: string];
 
@@ -19,9 +21,20 @@ type NamedValue = readonly [name: string, value: string];
  * Lists the literal values of a task's requests that could be credentials. An error page often repeats them. Former
  * callbacks count too, because the task may have been updated during its attempt.
  */
-export function listPossibleCredentials({ definition, records }: TaskSummary): readonly string[] {
+export const listPossibleCredentials = (task: TaskSummary): readonly string[] =>
+  Object.values(classifyPossibleCredentials(task)).flat();
+
+/** A phrase in a URL usually names the work, so an error has the same words without repeating it. */
+export function classifyPossibleCredentials({ definition, records }: TaskSummary) {
   const callbacks = [definition.callback, ...records.flatMap(({ sent }) => sent?.callback ?? [])];
-  const values = callbacks.flatMap(({ url, headers }) => [...listUrlValues(url), ...listHeaderValues(headers)]);
+  const inUrls = callbacks.flatMap(({ url }) => listUrlValues(url));
+  const inHeaders = callbacks.flatMap(({ headers }) => listHeaderValues(headers));
+  const isPhrase = ([name, value]: NamedValue): boolean => PHRASE.test(value) && !CREDENTIAL_NAME.test(name);
+  const tokens = listLiterals([...inUrls.filter((one) => !isPhrase(one)), ...inHeaders]);
+  return { tokens, phrases: listLiterals(inUrls.filter(isPhrase)) };
+}
+
+function listLiterals(values: readonly NamedValue[]): readonly string[] {
   const literals = values.flatMap(([name, value]) =>
     value.split(SECRET_REFERENCE).map((part): NamedValue => [name, part]),
   );
@@ -41,7 +54,7 @@ function listUrlValues(url: string): readonly NamedValue[] {
   const masked = pathname.split('/').filter((segment) => normalizePathIds(segment) !== segment);
   // A parameter without a value can be a token itself, as in `?TOKEN`.
   const bare = parameters.filter(([, value]) => /^=*$/.test(value)).map(([name]) => name);
-  return [...parameters, ...[...masked, ...bare, password].map((value): NamedValue => ['', value])];
+  return [...parameters, ['password', password], ...[...masked, ...bare].map((value): NamedValue => ['', value])];
 }
 
 /** A server may repeat only the token of `Bearer TOKEN`, one cookie, or the password of a login. */

@@ -16,7 +16,8 @@ import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
 import { linkToPage } from './dashboard-link.ts';
 import type { Message } from './formats.ts';
 import type { FailureSummary } from './group-summary.ts';
-import { listPossibleCredentials } from './possible-credentials.ts';
+import { listLinkableWords } from './linkable-words.ts';
+import { classifyPossibleCredentials } from './possible-credentials.ts';
 import { hasFailure, type RunEndEvent, STATE_BY_EVENT } from './run-end.ts';
 import type { NotificationKind, SummaryLines } from './summary-content.ts';
 
@@ -50,6 +51,8 @@ const thrownErrorOf = (end: RunEndEvent) =>
 const EXCERPT_CHARS_MAX = 200;
 const LABEL_CHARS_MAX = 120;
 const LATEST_TEXT_CHARS_MAX = 500;
+/** The words of a verdict before it quotes the rule, which can hold a token. */
+const VERDICT_START = /^Status \d+, but success_if(?:\.\w+ failed: [^"\n]*| cannot check a body)/;
 
 const appendExcerpt = (cause: string | null, excerpt: string): string =>
   [cause, toSingleLine(excerpt, EXCERPT_CHARS_MAX)].filter(Boolean).join(': ');
@@ -57,14 +60,15 @@ const appendExcerpt = (cause: string | null, excerpt: string): string =>
 /** An alert hides what its route hides, although the stored excerpt has it. */
 function describeFailure(task: TaskSummary, end: RunEndEvent): string | null {
   if (!hasFailure(end)) return reasonOf(end);
-  const credentials = listPossibleCredentials(task);
-  const mask = (text: string): string => maskValues(text, credentials);
+  const { tokens, phrases } = classifyPossibleCredentials(task);
+  const mask = (text: string): string => maskValues(text, tokens, phrases);
   const thrown = thrownErrorOf(end);
   if (thrown !== null) return mask(formatErrorMessage(thrown.type, thrown.message));
   const { status, error } = end;
   const excerpt = end.excerpt ?? '';
   if (error === RESPONSE_REJECTED_ERROR) {
-    const [verdict, ...response] = mask(excerpt).split('\n');
+    const [start = ''] = VERDICT_START.exec(excerpt) ?? [];
+    const [verdict, ...response] = (start + mask(excerpt.slice(start.length))).split('\n');
     return appendExcerpt(`the response was rejected (${verdict})`, response.join(' '));
   }
   if (status === null) return reasonOf({ ...end, excerpt: end.excerpt && mask(excerpt) });
@@ -110,10 +114,14 @@ function formatTarget(definition: DefinitionSummary): string | null {
  */
 const formatMaskedRoute = (url: string): string | null => maskUrl(url)?.replace(/^https?:\/\//, '') ?? null;
 
+function formatDetails(definition: DefinitionSummary): string {
+  const details = [definition.description, formatTarget(definition)].filter(Boolean).join(', ');
+  return details === '' ? '' : ` (${details})`;
+}
+
 function formatRunText(subject: TaskSummary, run: EndedRun, end: RunEndEvent, isRecovery: boolean): string {
   const { definition, state } = subject;
-  const details = [definition.description, formatTarget(definition)].filter(Boolean).join(', ');
-  const task = `Task ${formatTaskLabel(subject)}${details === '' ? '' : ` (${details})`}`;
+  const task = `Task ${formatTaskLabel(subject)}${formatDetails(definition)}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
@@ -160,6 +168,7 @@ export const buildRunMessage = (
   atMs,
   body: buildRunBody(task, run, end, isRecovery),
   text: formatRunText(task, run, end, isRecovery),
+  linkableWords: listLinkableWords(formatDetails(task.definition), task.definition.callback.url),
   subject: `Task ${formatShortLabel(task)} ${isRecovery ? 'has recovered' : SUBJECT_BY_EVENT[end.type]}`,
   details: `Due: ${formatMinute(run.scheduledAtMs)}\nHistory: xcron task history ${task.taskId}`,
 });
@@ -177,7 +186,7 @@ export function buildSummaryMessage(
   const since = `since ${formatMinute(sinceMs)}`;
   if (lines !== undefined) {
     const text = `${formatSummary(lines, since)}\nThe latest: ${toSingleLine(latest.text, LATEST_TEXT_CHARS_MAX)}`;
-    return { body, atMs, text };
+    return { body, atMs, text, linkableWords: latest.linkableWords };
   }
   const jobs = `${count} jobs of type ${definition.name}${formatNamespace(definition)}`;
   if (kind !== 'failure') return { body, atMs, text: `${jobs} have recovered ${since}` };
