@@ -7,6 +7,7 @@ import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { applyEntry, type LogDecision } from '../../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { FailureGroups } from '../../../src/tasks/notifications/failure-groups.ts';
+import { TOKEN_OUTAGE_PREFIX } from '../../../src/tasks/retries/token-outage.ts';
 import { by, createShiftableClock, createTaskOn, withNode } from '../../harness/running-node.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
@@ -260,6 +261,33 @@ for (const [name, hasNeighbour, electionMs] of [
       [['http://app.test/orders/*', 1, 60]],
     );
   });
+
+test('each token outage causes one backlog notification, although another run waits throughout', async () => {
+  const world: NotifierSimulator = new NotifierSimulator({
+    respond: () => 200,
+    deliver({ definition: { callback } }, _, report) {
+      const times = { startedAtMs: world.wallMs, endedAtMs: world.wallMs };
+      const isDown =
+        callback.url.endsWith('/99') ||
+        (callback.url.includes('app') && world.passedMs % (80 * MINUTE_MS) < 70 * MINUTE_MS);
+      world.at(1, () =>
+        report(
+          isDown
+            ? { kind: 'error', error: 'token_unavailable', detail: TOKEN_OUTAGE_PREFIX, sent: false, ...times }
+            : { kind: 'response', status: 200, retryAfterMs: null, excerpt: null, ...times },
+        ),
+      );
+    },
+  });
+  const onFailure = { url: 'http://owner.test/', waiting: true };
+  world.createTasks(1, 'app.test/orders/99', SECOND_MS, { onFailure });
+  for (const atMs of [SECOND_MS, 81 * MINUTE_MS]) world.createTasks(3, 'app.test/orders/N', atMs, { onFailure });
+  await world.runUntil(155 * MINUTE_MS);
+  assert.deepEqual(
+    world.notifications.map(({ atMs }) => Math.floor(atMs / MINUTE_MS)),
+    [60, 141],
+  );
+});
 
 test('namespaces with the same notification URL get separate backlog notifications', async () => {
   const world = new NotifierSimulator({ respond: downBetween(0, 3 * HOUR_MS, 'refused') });

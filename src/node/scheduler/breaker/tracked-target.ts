@@ -16,6 +16,8 @@ export abstract class TrackedTarget {
   backAtMs = 0;
   /** The notification URLs that have received a backlog notification in this outage. */
   readonly notified = new Set<string>();
+  /** By notification URL: when its last reported token outage ended. The runs that waited then cause no further alert. */
+  readonly tokenBackAtMs = new Map<string, number>();
   #state: TargetState = 'up';
   #delivered = 0;
   #deliveredAtMs = 0;
@@ -85,6 +87,7 @@ export abstract class TrackedTarget {
   finishRecovery(): void {
     this.#state = transitionTarget(this.#state, 'CATCH_UP');
     this.notified.clear();
+    this.tokenBackAtMs.clear();
   }
 
   /**
