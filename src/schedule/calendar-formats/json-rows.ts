@@ -1,5 +1,5 @@
 import { ok } from '../../lib/base/result.ts';
-import type { ParsedEntries } from './calendar-entry.ts';
+import type { CalendarEntry, ParsedEntries } from './calendar-entry.ts';
 import { type CalendarResult, refuseAll, refuseCalendar, truncateForMessage } from './calendar-error.ts';
 import { COLUMNS_MAX, findColumns, isKnownColumn } from './day-columns.ts';
 import { isHeading, parseDayList } from './day-list.ts';
@@ -32,6 +32,13 @@ const toCell = (value: unknown): string =>
     .replaceAll('#', MASKED_HASH)
     .replaceAll('"', '""')}"`;
 
+/** An event of FullCalendar needs no `allDay`, but other lists have a `title` too. */
+function warnOfExclusiveEnd({ days }: CalendarEntry, row: JsonRow | undefined): string | undefined {
+  const isRange = days.some(({ fromDay, throughDay }) => throughDay > fromDay);
+  if (!isRange || !row?.fields.has('title') || !row.fields.get('end')) return undefined;
+  return `"end" in ${row.location} was included, but FullCalendar excludes it: set it to the last day, and rename "title" to "name"`;
+}
+
 /** Reads objects as the rows of a table, whose columns are their field names. */
 export function parseJsonRows(objects: readonly JsonRow[], order: DateOrder | null): CalendarResult<ParsedEntries> {
   if (objects.length === 0) return ok({ entries: [], order });
@@ -60,8 +67,9 @@ export function parseJsonRows(objects: readonly JsonRow[], order: DateOrder | nu
   if (problems.length > 0) return refuseAll(problems, 'lines');
   const parsed = parseDayList([heading, ...rows].join('\n'), (index) => objects[index - 1]?.location ?? '', order);
   if (!parsed.ok) return refuseCalendar(unmask(parsed.error.message));
-  const entries = parsed.value.entries.map((entry) => ({
+  const entries = parsed.value.entries.map((entry, index) => ({
     ...entry,
+    warning: warnOfExclusiveEnd(entry, objects[index]) ?? entry.warning,
     name: unmask(entry.name),
     categories: entry.categories.map(unmask),
   }));

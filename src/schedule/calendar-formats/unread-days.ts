@@ -22,6 +22,9 @@ const FILLER = String.raw`(?:[ .()]|\(\p{L}[\p{L}.・]{0,9}\)|(?:${WEEKDAY}|the)
 const LINK = String.raw`${FILLER}(?:${RANGE_MARK}|[/&+、・→…ー和及と]|->|\.\.|and|und|au|al|et|hasta|tot|t/m|по|до)${FILLER}`;
 const IS_LINK = new RegExp(`^${LINK}$`, 'iu');
 const ENDS_WITH_LINK = new RegExp(`(?:${RANGE_MARK}|&| [au]nd )${FILLER}$`, 'iu');
+/** Links that are also ordinary words, or follow an unknown month, as in `24 de dezembro a 2027-12-31`. */
+const MAY_BE_LINK =
+  /^\.? (?:(?:de )?[\p{L}()-]{3,15} )?(?:[aàey]|a[lo]|at[eé]|do|tot|t\/m|hasta|jusqu['’]au)(?: o| el)?(?: d[ií]a)? $/iu;
 const LINK_CHARS_MAX = 40;
 const UNTIL = /(?:\b(?:till?|until|through|thru|bis(?: zum)?)|至) ?$/i;
 /** A range whose end is a name, as in `24.12.2027 bis Silvester`. A time of day ends no range. */
@@ -102,6 +105,7 @@ function classifyCandidate(match: RegExpExecArray, side: Side, line: LineRemaind
   if (!isLinked) {
     // As in `2027-12-24 Christmas (24-26 Dec)`.
     if (pair !== undefined && line.dates.length === 1 && text.startsWith(`${lastDay}-`)) return 'unclear';
+    if (date === undefined && line.dates.length === 1 && MAY_BE_LINK.test(gap)) return 'unclear';
     if (date === undefined || isRepeated) return 'label';
     // In `Dec 24, 2027-12-31`, two dates share the year.
     if (side === 'before' && /^,? $/.test(gap) && /[a-z]/i.test(text) && !isName) return 'day';

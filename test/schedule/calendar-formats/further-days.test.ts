@@ -47,6 +47,11 @@ for (const text of [
   '2038-12-24 - 2 gennaio',
   '27 Dec 2038 (moved from 2038-12-24)',
   '2038-12-24 - 25 Jahre Firma',
+  '24/12/2038 a 31 dezembro',
+  '24/12/2038 (sexta-feira) até o dia 2 de janeiro',
+  '24.12.2038 do 31 grudnia',
+  '20 a 2038-12-24',
+  '20 de dezembro a 2038-12-24',
   'date,days\n2038-12-24,5',
   '["2038-12-24 (5 days)"]',
   '{"days": ["2038-12-24, 27"], "events": []}',
@@ -61,6 +66,9 @@ test('ordinary labels, comments and dropped days cause no warning', () => {
   for (const text of [
     '2038-12-24 (1 day)',
     '2038-12-24 1/2 day',
+    '24/12/2038 a véspera de Natal',
+    '[{"title":"A","start":"2038-06-01","end":"2038-06-01"}]',
+    '[{"name":"A","start":"2038-06-01","end":"2038-06-02"}]',
     '2038-12-24 # 5 days',
     '2038-12-24/2038-12-28 (5 days)',
     '23,24 Dec 2038,Eve',
@@ -142,3 +150,11 @@ for (const [text, message] of [
     const parsed = parse(text);
     assert.match(parsed.ok ? '' : parsed.error.message, message);
   });
+
+test('a range in the form of FullCalendar includes its end, with a warning', () => {
+  const { days, warnings } = read(
+    '[{"title":"A","start":"2038-05-01"},\n{"title":"B","start":"2038-06-01","end":"2038-06-02"}]',
+  );
+  assert.equal(days, '2038-05-01,2038-06-01/2038-06-02');
+  assert.match(warnings.join(), /^"end" in line 2 was included/);
+});
