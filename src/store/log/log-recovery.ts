@@ -185,10 +185,11 @@ export function findIntactPrefix(
  */
 function readIntactRows(path: string, base: StoredLogBase, through: LogIndex, onRow: (row: EntryRow) => void): void {
   let database: Database.Database | undefined;
+  let rows: Generator<EntryRow> | undefined;
   let tail = baseToLogTail(base);
   try {
     database = new Database(path, { readonly: true, fileMustExist: true });
-    const rows = readVerifiedRows(database, base.index + 1, through, tail.checksum);
+    rows = readVerifiedRows(database, base.index + 1, through, tail.checksum);
     for (let next = nextRow(rows); next !== undefined; next = nextRow(rows)) {
       // The checksum does not cover all columns, so the remaining columns are recomputed.
       const row = buildNextRow(tail, rowToEntry(next));
@@ -196,6 +197,8 @@ function readIntactRows(path: string, base: StoredLogBase, through: LogIndex, on
       onRow(row);
     }
   } finally {
+    // With an open query, `close` would throw and hide the error of `onRow`.
+    rows?.return(undefined);
     database?.close();
   }
 }

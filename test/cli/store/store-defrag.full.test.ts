@@ -13,6 +13,7 @@ import {
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { crc32 } from 'node:zlib';
+import Database from 'better-sqlite3';
 import { inspectLog } from '../../../src/store/log/log-inspection.ts';
 import { recomputeStateHash } from '../../../src/store/state/projection-verify.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
@@ -203,6 +204,21 @@ describe('xcron store defrag --disk-full', () => {
     const tasks = await node.read('tasks', { filter: {}, after: null, limit: TASKS + 2 }, { consistency: 'stale' });
     await node.stop();
     assert.deepEqual(tasks.ok && tasks.value.map(({ taskId }) => taskId), taskIds);
+  });
+
+  test('names the missing space if the disk fills while the old log is being read', async (t) => {
+    const { directory } = await createLaggingStore(t);
+    const database = new Database(':memory:');
+    const statement = Object.getPrototypeOf(database.prepare('SELECT 1'));
+    database.close();
+    const { run } = statement;
+    t.mock.method(statement, 'run', function (this: Database.Statement, ...values: unknown[]) {
+      if (this.source.includes('INTO entries')) throw new Database.SqliteError('disk is full', 'SQLITE_FULL');
+      return run.apply(this, values);
+    });
+    const { code, err } = await defrag(directory, '--disk-full');
+    assert.equal(code, 74, err);
+    assert.match(err, /Move or delete 2 MB of other files/);
   });
 
   type LaggingStore = Awaited<ReturnType<typeof createLaggingStore>>;
