@@ -18,6 +18,7 @@ import type { TraceContextMode } from './delivery/trace-context.ts';
 import type { NodeHealth } from './health.ts';
 import type { LeaderEvents } from './leader/events.ts';
 import type { JournalStore } from './observability/journal.ts';
+import type { DataDisk } from './recovery/backup-room.ts';
 import type { RecoveryEvents } from './recovery/events.ts';
 import type { OnlineBackup } from './recovery/online-backup.ts';
 import type { StateRepairer } from './recovery/repair-workspace.ts';
@@ -114,6 +115,7 @@ export interface NodeDeps extends NodeSettings {
   readonly backUp: OnlineBackup;
   /** Omitted if the state is in memory. */
   readonly stageBackup?: BackupStager;
+  readonly measureDisk?: () => Promise<DataDisk | null>;
   /** Omitted if the state cannot become corrupt, as with an in-memory state. */
   readonly stateRepairer?: StateRepairer;
   /** Omitted if the node has no data directory. */

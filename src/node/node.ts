@@ -80,6 +80,7 @@ export class Node implements SchedulerNode {
   retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node.requests.targets.query(url);
   compactLog: SchedulerNode['compactLog'] = () => this.#node.compaction.compact(true);
   backUp: SchedulerNode['backUp'] = () => this.#deps.backUp();
+  measureDisk: SchedulerNode['measureDisk'] = async () => this.#deps.measureDisk?.() ?? null;
   stageBackup: SchedulerNode['stageBackup'] = async () =>
     this.#deps.stageBackup?.() ?? { ok: false, error: 'a state in memory is not backed up' };
   changeMembers = (change: MembershipChange): Promise<ChangeOutcome> => this.#node.replica.changeMembers(change);

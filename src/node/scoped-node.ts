@@ -98,6 +98,7 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     operateLocally: (...args) => node.operateLocally(...args),
     retryTarget: (url) => node.retryTarget(url),
     compactLog: () => node.compactLog(),
+    measureDisk: async () => null,
     stageBackup: async () => ({ ok: false, error: 'a backup covers all tasks, so it needs a token without a scope' }),
     backUp: () => node.backUp(),
     get tracer() {

@@ -21,6 +21,8 @@ export function createScheduledBackups(
   if (destination === null) return null;
   return new BackupScheduler({
     source: {
+      dataDirectory: resolve(values.dataDir),
+      measureDisk: () => node.measureDisk(),
       leadership() {
         const { role, clusterId, term } = node.status();
         return role === 'leader' && node.health().ready ? { clusterId, term } : null;

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { createBackupDirectory } from '../../src/node/recovery/backup-directory.ts';
@@ -69,6 +70,22 @@ test('a backup in a directory needs room only for its used pages', async (t) => 
   await assert.rejects(write('one', { ...BACKUP, allocatedBytes: 3 * MIB }, t.signal), /it needs 4 MB/);
   await write('one', { ...BACKUP, allocatedBytes: MIB }, t.signal);
   assertSparseCopy(join(directory, 'one'), CONTENT);
+});
+
+test('a backup is written plainly if the mount refuses holes, and then needs its full size', async (t) => {
+  let freeMib = 3;
+  const directory = createDirectory(t, () => freeMib * MIB);
+  const handle = await open(import.meta.filename);
+  await handle.close();
+  const refusal = Object.assign(new Error('operation not permitted'), { code: 'EPERM' });
+  t.mock.method(Object.getPrototypeOf(handle), 'truncate', () => Promise.reject(refusal));
+  const write = () => createBackupDirectory(directory).write('one', { ...BACKUP, allocatedBytes: MIB }, t.signal);
+  await assert.rejects(write(), /it needs 5 MB/);
+  freeMib = 9;
+  await write();
+  assert.deepEqual(readdirSync(directory), ['one']);
+  assert.ok(readFileSync(join(directory, 'one')).equals(CONTENT));
+  if (process.platform !== 'win32') assert.equal(statSync(join(directory, 'one')).mode & 0o777, 0o600);
 });
 
 test('a backup leaves no file if it is cancelled, or if other files take its room', async (t) => {

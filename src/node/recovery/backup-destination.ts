@@ -24,6 +24,10 @@ export interface BackupDestination {
   list(signal: AbortSignal): Promise<readonly string[]>;
   /** Returns the size of a file in bytes. */
   size(name: string, signal: AbortSignal): Promise<number>;
+  /** Removes the partial files that a killed node of this cluster left behind. */
+  removePartialFiles?(clusterId: string): Promise<void>;
+  /** Returns the space that each file takes on the file system of `path`, or null if they are stored elsewhere. */
+  measureOn?(path: string, names: readonly string[]): Promise<readonly number[] | null>;
   /** Stores a backup atomically: `name` never refers to a partial file. */
   write(name: string, backup: OpenBackup, signal: AbortSignal): Promise<void>;
   read(name: string, signal: AbortSignal): AsyncIterable<Buffer>;

@@ -1,22 +1,35 @@
 import { createReadStream } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { lstat, mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { assertRoom, measureDisk } from '../../store/disk-space.ts';
+import { assertRoom, BLOCK_BYTES, measureDisk } from '../../store/disk-space.ts';
 import { writeSparseFile } from '../../store/sparse-file.ts';
-import { type BackupDestination, parseBackupNames } from './backup-destination.ts';
+import { type BackupDestination, type OpenBackup, parseBackupNames } from './backup-destination.ts';
 
 const PARTIAL_SUFFIX = '.partial';
 
 /** Stores backups in a directory. All I/O is asynchronous, because a network file system can hang. */
 export function createBackupDirectory(directory: string): BackupDestination {
   const locate = (name: string): string => join(directory, name);
+  const create = () => mkdir(directory, { recursive: true, mode: 0o700 });
+  const list = (): Promise<string[]> =>
+    readdir(directory).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? [] : Promise.reject(error)));
 
-  /** Removes the partial files that a killed node of the same cluster left behind. */
-  async function removePartialFiles(name: string): Promise<void> {
-    const partial = (await readdir(directory)).filter((file) => file.endsWith(PARTIAL_SUFFIX));
-    const [current] = parseBackupNames([name]);
+  async function removePartialFiles(clusterId: string): Promise<void> {
+    const partial = (await list()).filter((file) => file.endsWith(PARTIAL_SUFFIX));
     for (const stale of parseBackupNames(partial.map((file) => file.slice(0, -PARTIAL_SUFFIX.length))))
-      if (stale.clusterId === current?.clusterId) await rm(locate(`${stale.name}${PARTIAL_SUFFIX}`), { force: true });
+      if (stale.clusterId === clusterId) await rm(locate(`${stale.name}${PARTIAL_SUFFIX}`), { force: true });
+  }
+
+  /** Some mounts, such as rclone's, accept only sequential writes, and each has its own error code for the others. */
+  async function writeContent(file: string, backup: OpenBackup, signal: AbortSignal): Promise<void> {
+    try {
+      await writeSparseFile(file, backup.read(), signal);
+    } catch (error) {
+      if (signal.aborted || (error as NodeJS.ErrnoException).code === 'ENOSPC') throw error;
+      await rm(file, { force: true });
+      assertRoom(file, backup.bytes, await measureDisk(directory));
+      await writeFile(file, backup.read(), { flag: 'wx', mode: 0o600, flush: true, signal });
+    }
   }
 
   async function syncEntries(): Promise<void> {
@@ -28,18 +41,20 @@ export function createBackupDirectory(directory: string): BackupDestination {
 
   return {
     locate,
-    list: () =>
-      readdir(directory).catch((error: NodeJS.ErrnoException) =>
-        error.code === 'ENOENT' ? [] : Promise.reject(error),
-      ),
+    list,
+    removePartialFiles,
+    async measureOn(path, names) {
+      await create();
+      if ((await stat(directory)).dev !== (await stat(path)).dev) return null;
+      return Promise.all(names.map(async (name) => (await lstat(locate(name))).blocks * BLOCK_BYTES));
+    },
     size: async (name) => (await stat(locate(name))).size,
     async write(name, backup, signal) {
-      await mkdir(directory, { recursive: true, mode: 0o700 });
-      await removePartialFiles(name);
+      await create();
       assertRoom(locate(name), backup.allocatedBytes ?? backup.bytes, await measureDisk(directory));
       const partial = locate(`${name}${PARTIAL_SUFFIX}`);
       try {
-        await writeSparseFile(partial, backup.read(), signal);
+        await writeContent(partial, backup, signal);
         await rename(partial, locate(name));
         await syncEntries();
       } finally {

@@ -9,6 +9,7 @@ import {
   parseBackupNames,
   type StoredBackup,
 } from './backup-destination.ts';
+import { type DataDisk, findBackupShortage } from './backup-room.ts';
 import {
   BACKUP_CLEANUP_MS_MAX,
   BACKUP_CLOCK_SKEW_MS_MAX,
@@ -20,6 +21,8 @@ import {
 
 /** The node whose state is backed up. */
 export interface BackupSource {
+  readonly dataDirectory: string;
+  measureDisk(): Promise<DataDisk | null>;
   /** Returns null unless the node is the leader and ready. */
   leadership(): { readonly clusterId: string; readonly term: number } | null;
   /** Whether the cluster has tasks other than notifications, and schedules them. */
@@ -138,7 +141,7 @@ export class BackupScheduler {
 
   /** Returns the newest verified backup, which is a new one if one was due. */
   async #backUpIfDue(clusterId: string): Promise<StoredBackup> {
-    const { source, destination, clock, intervalMs } = this.#options;
+    const { source, destination, clock, intervalMs, keep } = this.#options;
     const all = parseBackupNames(await destination.list(this.#abort.signal));
     const own = all.filter((backup) => backup.clusterId === clusterId);
     this.#corrupt = new Set(own.map(({ name }) => name).filter((name) => this.#corrupt.has(name)));
@@ -154,9 +157,27 @@ export class BackupScheduler {
           'If this node replaces that cluster, restore the backup with "xcron store restore"',
       );
     }
+    await destination.removePartialFiles?.(clusterId);
+    const ranked = own.toSorted((a, b) => Number(this.#isPlausible(b)) - Number(this.#isPlausible(a)));
+    const earlier = await this.#makeRoom(ranked.map(({ name }) => name));
     const stored = await this.#store(clusterId);
-    await this.#rotate(own);
+    await this.#rotate(earlier.slice(keep - 1));
     return stored;
+  }
+
+  /** Deletes the backups beyond `keep` if the next one does not fit, and returns the rest. Throws if that is not enough. */
+  async #makeRoom(ranked: readonly string[]): Promise<readonly string[]> {
+    const { source, destination, keep } = this.#options;
+    const sizes = await destination.measureOn?.(source.dataDirectory, ranked);
+    if (!sizes) return ranked;
+    const disk = await source.measureDisk();
+    const shortage = disk && findBackupShortage(disk, sizes, keep);
+    if (shortage === null) return ranked;
+    const kept = ranked.slice(0, keep);
+    const mayDelete = ranked.length > keep && kept.some((name) => name === this.#verified?.name);
+    if (!mayDelete) throw new Error(shortage);
+    await this.#rotate(ranked.slice(keep));
+    return this.#makeRoom(kept);
   }
 
   #isPlausible({ name, madeAtMs }: StoredBackup): boolean {
@@ -204,12 +225,11 @@ export class BackupScheduler {
    * Only this cluster's backups are rotated, never those of another lineage. In a directory that the nodes do not
    * share, each node keeps its own series.
    */
-  async #rotate(earlier: readonly StoredBackup[]): Promise<void> {
-    const { destination, keep, events } = this.#options;
+  async #rotate(surplus: readonly string[]): Promise<void> {
+    const { destination, events } = this.#options;
     const { signal } = this.#abort;
-    const ranked = earlier.toSorted((a, b) => Number(this.#isPlausible(b)) - Number(this.#isPlausible(a)));
     try {
-      for (const { name } of ranked.slice(keep - 1).reverse()) await destination.remove(name, signal);
+      for (const name of surplus.toReversed()) await destination.remove(name, signal);
       this.#findings.rotation = { state: 'ok' };
     } catch (error) {
       if (signal.aborted) return;

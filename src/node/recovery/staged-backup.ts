@@ -2,6 +2,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { BLOCK_BYTES } from '../../store/disk-space.ts';
 import { computeSha256, type OpenBackup } from './backup-destination.ts';
 import { writeBackup } from './offline-backup.ts';
 import type { OnlineBackupOptions } from './online-backup.ts';
@@ -11,8 +12,6 @@ export type BackupStager = () => Promise<Result<OpenBackup, string>>;
 
 export const STAGED_PREFIX = 'staged-backup-';
 const CHUNK_BYTES = 256 * 1_024;
-/** The unit of `st_blocks` (stat(2)). */
-const BLOCK_BYTES = 512;
 
 /**
  * Also removes the staged files of a process that was killed during a backup. An open backup has no name in the

@@ -80,6 +80,7 @@ export class PendingNode implements SchedulerNode {
     };
   retryTarget: SchedulerNode['retryTarget'] = (url) => this.#node?.retryTarget(url) ?? Promise.resolve(STARTING_READ);
   compactLog: SchedulerNode['compactLog'] = () => this.#node?.compactLog() ?? Promise.resolve(NOT_STARTED_MESSAGE);
+  measureDisk: SchedulerNode['measureDisk'] = async () => this.#node?.measureDisk() ?? null;
   stageBackup: SchedulerNode['stageBackup'] = () =>
     this.#node?.stageBackup() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));
   backUp: SchedulerNode['backUp'] = () => this.#node?.backUp() ?? Promise.resolve(refused(NOT_STARTED_MESSAGE));

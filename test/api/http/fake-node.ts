@@ -330,6 +330,7 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
     retryTarget: async (url) =>
       read(retryTargets({ retryTargets: (matches) => targetHealth.expedite(matches, clock.nowMs()) }, url)),
     compactLog: async () => null,
+    measureDisk: async () => null,
     stageBackup: async () => refused('a node in memory is not backed up'),
     backUp: async () => refused('a node in memory is not backed up'),
     tracer: new Tracer('n1', clock),

@@ -41,6 +41,8 @@ function createNode(t: TestContext, bucket: MockBucket, environment?: Readonly<R
   };
   const scheduler = new BackupScheduler({
     source: {
+      dataDirectory: '.',
+      measureDisk: () => assert.fail('a bucket does not share the disk'),
       leadership: () => (state.isLeader ? { clusterId: 'own', term: state.term } : null),
       isInUse: async () => state.isInUse,
       async open() {
