@@ -1,4 +1,4 @@
-import { assessDisk, DELETE_SHARE, type DiskStatus, hasRoom } from '../../store/disk-rule.ts';
+import { assessDisk, DELETE_SHARE, type DiskStatus, hasRoom, RECOVERED_SHARE } from '../../store/disk-rule.ts';
 import { type DiskUsage, getReserveBytes } from '../../store/disk-space.ts';
 
 /** The disk of the data directory, and the work that it must hold. */
@@ -41,13 +41,15 @@ function fitsNextBackup(disk: DataDisk, sizes: readonly number[], keep: number):
   const { usedBytes } = disk.usage;
   // The backup and its temporary copy both exist before the rotation.
   if (disk.freeBytes - 2 * usedBytes < getReserveBytes(disk)) return false;
-  return leavesRoom(disk, usedBytes - sum(sizes.slice(keep - 1)), Math.min(keep, sizes.length + 1));
+  // History grows until its deletion holds the load at `DELETE_SHARE`, so a replacement needs a higher limit.
+  const share = sizes.length >= keep ? RECOVERED_SHARE : DELETE_SHARE;
+  return leavesRoom(disk, usedBytes - sum(sizes.slice(keep - 1)), Math.min(keep, sizes.length + 1), share);
 }
 
-function leavesRoom(disk: DataDisk, addedBytes: number, backupCount: number): boolean {
+function leavesRoom(disk: DataDisk, addedBytes: number, backupCount: number, share = DELETE_SHARE): boolean {
   const freeBytes = disk.freeBytes - addedBytes - getReserveBytes(disk) * HEADROOM_SHARE;
   const work = { unfinishedTasks: disk.unfinishedTasks, isAuto: true };
   const { grade, loadBytes, capacityBytes } = assessDisk({ ...disk, freeBytes, lentBytes: 0 }, work);
   // On a crowded disk, history grows until it is deleted. That must not prevent the only backup.
-  return hasRoom(grade) && (backupCount === 1 || loadBytes <= DELETE_SHARE * capacityBytes);
+  return hasRoom(grade) && (backupCount === 1 || loadBytes <= share * capacityBytes);
 }

@@ -174,8 +174,11 @@ export class BackupScheduler {
     const shortage = disk && findBackupShortage(disk, sizes, keep);
     if (shortage === null) return ranked;
     const kept = ranked.slice(0, keep);
-    const mayDelete = ranked.length > keep && kept.some((name) => name === this.#verified?.name);
-    if (!mayDelete) throw new Error(shortage);
+    if (ranked.length <= keep) throw new Error(shortage);
+    if (!kept.some((name) => name === this.#verified?.name))
+      throw new Error(
+        `another backup does not fit, and old ones stay until ${kept[0]} is readable and intact, or is removed`,
+      );
     await this.#rotate(ranked.slice(keep));
     return this.#makeRoom(kept);
   }

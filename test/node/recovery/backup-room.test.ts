@@ -36,6 +36,15 @@ test('backups stop before they cost work or history, and resume with the advised
       }
 });
 
+test('backups are still replaced when history has grown to its target size', () => {
+  for (const keep of [2, 3, 24]) {
+    const diskWith = (state: number) => createDataDisk({ total: 10_000, state, other: keep * state });
+    let state = 1;
+    while (state * 1e6 < assessDisk(diskWith(state), { unfinishedTasks: 0 }).fittingBytes) state += 1;
+    assert.equal(findBackupShortage(diskWith(state), Array(keep).fill(state * 1e6), keep), null);
+  }
+});
+
 test('a small state is backed up on a disk that is 95% full', () => {
   for (const total of [4_000, 500_000]) {
     const disk = createDataDisk({ total, state: 1, log: 17, other: total * 0.95 + 24 });
