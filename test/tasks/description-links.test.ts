@@ -34,6 +34,8 @@ test("only the callback's host is interrupted, however it is written", () => {
     assert.ok(alertOf('chat', text).includes(text), text);
   for (const [text, url] of [
     ['shop.example/cron'],
+    ['https://www.shop.example/cron'],
+    ['https://shop.example./cron', 'https://shop.example./cron'],
     ['HTTP://ops:pw@SHOP.example:80/a'],
     ['见shop.example/a'],
     ['_shop.example/a_'],

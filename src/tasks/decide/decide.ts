@@ -523,7 +523,9 @@ export function decideUpdate(
   context: DecisionContext,
 ): Result<DecidedEvent<TaskUpdated>, Refusal> {
   const { taskId, definition } = task;
-  const draft = mergeTaskChanges(definitionToDraft(definition), command.changes, context.level);
+  const merged = mergeTaskChanges(definitionToDraft(definition), command.changes, context.level);
+  // An operator may redirect a notification to the node's URL.
+  const draft = merged.callback.url === definition.callback.url ? merged : { ...merged, hasTaskUrl: undefined };
   const unknownLimit = command.changes.limit == null ? null : checkLimitExists(command.changes, context);
   if (unknownLimit !== null) return unknownLimit;
   const { scheduledRuns = 0 } = task;

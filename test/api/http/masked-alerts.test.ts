@@ -54,6 +54,8 @@ test("an editor finds and retries a notification by its task's own URL, but not 
   const retry = async (target: string) =>
     (await node.call(editor, 'POST', '/v1/dead-letters/retry', { filter: { target } })).matched;
   assert.deepEqual([await retry(`${origin}/private`), await retry(url)], [0, 2]);
+  await node.call(ROOT_TOKEN, 'PATCH', `/v1/tasks/${items[0].id}`, { callback: { url: origin + SECRET_PATH } });
+  assert.doesNotMatch(await read(editor, '/v1/tasks'), HIDDEN);
 });
 
 test('an editor can only replace a masked URL, and the former URL stays hidden', async (t) => {
