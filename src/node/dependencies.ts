@@ -15,6 +15,7 @@ import type { LocalWorkers } from './delivery/http/connections/receivers.ts';
 import type { SecretStore } from './delivery/http/credentials/secrets.ts';
 import type { Sender } from './delivery/http/sender.ts';
 import type { TraceContextMode } from './delivery/trace-context.ts';
+import type { PresenceStore } from './downtime/presence.ts';
 import type { NodeHealth } from './health.ts';
 import type { LeaderEvents } from './leader/events.ts';
 import type { JournalStore } from './observability/journal.ts';
@@ -120,6 +121,7 @@ export interface NodeDeps extends NodeSettings {
   readonly stateRepairer?: StateRepairer;
   /** Omitted if the node has no data directory. */
   readonly journal?: JournalStore;
+  readonly presence?: PresenceStore;
   readonly group: number;
   /** Persists that the next incarnation must be higher than this one. */
   readonly setIncarnationFloor: (incarnation: number) => void;

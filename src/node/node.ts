@@ -41,7 +41,10 @@ export class Node implements SchedulerNode {
   }
 
   stop(): Promise<void> {
-    this.#stopped ??= shutDown(this.#node, this.#deps).then(() => this.#deps.onClosed());
+    this.#stopped ??= shutDown(this.#node, this.#deps).then(() => {
+      if (!this.#node.lifecycle.hasFailed) this.#node.witness.onCleanShutdown();
+      return this.#deps.onClosed();
+    });
     return this.#stopped;
   }
 

@@ -15,6 +15,9 @@ export const lockPath = (directory: string): string => join(directory, 'lock.db'
 /** Recent elections and lifecycle events, for the debugger. Nothing else depends on this file. */
 export const journalPath = (directory: string): string => join(directory, 'journal');
 
+/** When the node last ran and had a leader, for the length of a downtime. Older versions ignore this file. */
+export const presencePath = (directory: string): string => join(directory, 'presence');
+
 /** How much disk space the node had recently (`lent-space.ts`). Older versions ignore this file. */
 export const spaceRecordPath = (directory: string): string => join(directory, 'disk-space');
 

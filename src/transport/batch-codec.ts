@@ -2,7 +2,7 @@ import type { Message, MessageType } from '../raft/messages.ts';
 import type { ClusterId, Entry, MemberId } from '../raft/types.ts';
 import type { DecodedFrame } from './frame.ts';
 import { buildMemberId } from './subjects.ts';
-import type { PeerBatch, SchedulingPeriod } from './transport.ts';
+import type { LeaderMark, PeerBatch, SchedulingPeriod } from './transport.ts';
 
 /**
  * Encodes a batch or a discovery message as a frame header plus raw bytes, and decodes it again. Sender and receiver
@@ -52,8 +52,11 @@ export function packBatch(
 ): EncodedPayload {
   const blobs: Uint8Array[] = [];
   const raft = batch.raft.map((message) => encodeMessage(message, blobs, entryBytes));
-  const { notes, clockMs, clusterMs, scheduling } = batch;
-  return { headerJson: JSON.stringify({ ...origin, toInstance, raft, notes, clockMs, clusterMs, scheduling }), blobs };
+  const { notes, clockMs, clusterMs, scheduling, led } = batch;
+  return {
+    headerJson: JSON.stringify({ ...origin, toInstance, raft, notes, clockMs, clusterMs, scheduling, led }),
+    blobs,
+  };
 }
 
 function encodeMessage(message: Message, blobs: Uint8Array[], entryBytes: EntryEncodingCache): unknown {
@@ -105,7 +108,7 @@ interface AddressedBatch {
 /** Decodes a batch. Returns null if the frame is not a batch, or if its bytes do not match the header. */
 export function unpackBatch({ head, bytes }: DecodedFrame, from: MemberId, toNodeId: string): AddressedBatch | null {
   if (!isRecord(head)) return null;
-  const { toInstance, raft, notes, clockMs, clusterMs, scheduling } = head;
+  const { toInstance, raft, notes, clockMs, clusterMs, scheduling, led } = head;
   if (typeof toInstance !== 'string' || !Array.isArray(raft) || !Array.isArray(notes) || !isWithinDepthLimit(notes))
     return null;
   if (!Number.isFinite(clockMs) || !Number.isFinite(clusterMs)) return null;
@@ -123,9 +126,18 @@ export function unpackBatch({ head, bytes }: DecodedFrame, from: MemberId, toNod
     messages.push({ ...decodeMessage(body, readBytes), from, to } as Message);
   }
   if (at !== bytes.length) return null;
-  const batch = { raft: messages, notes, clockMs: clockMs as number, clusterMs: clusterMs as number };
+  const batch = {
+    raft: messages,
+    notes,
+    clockMs: clockMs as number,
+    clusterMs: clusterMs as number,
+    ...((led === null || isLeaderMark(led)) && { led }),
+  };
   return { toInstance, batch: isSchedulingPeriod(scheduling) ? { ...batch, scheduling } : batch };
 }
+
+export const isLeaderMark = (value: unknown): value is LeaderMark =>
+  isRecord(value) && [value.term, value.throughMs].every(Number.isSafeInteger);
 
 const isSchedulingPeriod = (value: unknown): value is SchedulingPeriod =>
   isRecord(value) && [value.term, value.sinceMs, value.throughMs].every(Number.isSafeInteger);

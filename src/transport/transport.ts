@@ -46,7 +46,12 @@ export interface PeerBatch {
   readonly clusterMs: number;
   /** Versions before entry version 12 neither send nor read it. */
   readonly scheduling?: SchedulingPeriod;
+  /** Null if the sender knows none. Absent up to version 0.7.0, for which `scheduling` stands in. */
+  readonly led?: LeaderMark | null;
 }
+
+/** The last cluster time at which the leader of this term is known to have worked. */
+export type LeaderMark = Pick<SchedulingPeriod, 'term' | 'throughMs'>;
 
 /** A period of cluster time without downtime, which lasted until the leader of this term. */
 export interface SchedulingPeriod {

@@ -1,3 +1,4 @@
+import type { Presence } from '../../src/node/downtime/presence.ts';
 import type { RpcMessage } from '../../src/node/rpc/messages.ts';
 import type { DiscoveryMessage } from '../../src/raft/bootstrap.ts';
 import type { Message } from '../../src/raft/messages.ts';
@@ -35,6 +36,7 @@ export interface SerializedTypes {
     readonly guard: GuardRecord;
     readonly snapshot: SnapshotMetadata;
     readonly backup: BackupRecord;
+    readonly presence: Presence;
   };
   readonly peer: {
     readonly frame: FrameOrigin;

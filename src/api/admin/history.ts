@@ -8,6 +8,8 @@ import {
   type MemberChange,
   UNNAMED_OPERATOR,
 } from '../../tasks/cluster/cluster-history.ts';
+import { downtimeOf } from '../../tasks/cluster/downtime.ts';
+import { describeAbsences, describeLength, toDowntimeJson } from '../../tasks/cluster/downtime-format.ts';
 import type { OperationRecord } from '../../tasks/cluster/operation.ts';
 import { adminSuccess, defineOperation } from './operation.ts';
 import { closedObject, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
@@ -39,9 +41,29 @@ const itemSchema = closedObject({
   before: nullable('string', 'The previous leader, if the new leader knew it.'),
   cause: nullableEnum(
     LEADERSHIP_CAUSES,
-    'Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped` or `removed`, its process had ended (`process_ended`), or it was `silent` for too long. `none_known`: the new leader had not seen a leader since it started.',
+    'Why there is a new leader. The previous leader transferred leadership (`handed_over`), was `drained`, `stopped` or `removed`, it had exited or lost its connection (`process_ended`), or the new leader had lost contact with it (`silent`). `none_known`: the new leader had not seen a leader since it started.',
   ),
   request_id: nullable('string', 'The id of this operation in the audit log.'),
+  downtime: Type.Optional(
+    closedObject(
+      {
+        from: timestampSchema('When a leader was last known to work.'),
+        to: timestampSchema('When the downtime ended.'),
+        estimated: Type.Boolean({ description: 'Whether the downtime may have begun later than `from`.' }),
+        absences: Type.Array(
+          closedObject({
+            node_id: Type.String({ description: 'The member that reports this about itself.' }),
+            cause: Type.String({ description: 'Such as `no_nats`, `no_quorum`, `stalled`, `stopped` or `crashed`.' }),
+            from: timestampSchema('When the absence began. A crash can be up to ten seconds later.'),
+            to: timestampSchema('When the absence ended.'),
+            unheard: Type.Array(Type.String(), { description: 'With `no_quorum`, the voters that sent it nothing.' }),
+          }),
+          { description: 'Why voters could not take part. Each reports this when it is back.' },
+        ),
+      },
+      { description: 'The period without a working leader that this event ended. Absent if its start is unknown.' },
+    ),
+  ),
 });
 type HistoryItem = Static<typeof itemSchema>;
 type HistoryEvent = Omit<HistoryItem, 'times' | 'first_at'>;
@@ -49,10 +71,12 @@ type HistoryEvent = Omit<HistoryItem, 'times' | 'first_at'>;
 const NULL_FIELDS = { node_id: null, by: null, term: null, before: null, cause: null, request_id: null } as const;
 
 function fromClusterRecord(record: ClusterRecord): HistoryEvent {
+  const downtime = downtimeOf(record);
   const shared = {
     ...NULL_FIELDS,
     at: new Date(record.atMs).toISOString(),
     ...describeClusterRecord(record),
+    ...(downtime && { downtime: toDowntimeJson(downtime) }),
     node_id: record.nodeId,
   };
   switch (record.type) {
@@ -125,20 +149,24 @@ export function describeClusterRecord(record: ClusterRecord): HistoryDescription
     case 'leader':
       return {
         what: `${record.nodeId} became the leader${record.before === record.nodeId ? ' again' : ''}`,
-        why: `${describeLeadershipCause(record)}${record.silentMs >= 1_000 ? `. The cluster had no leader for ${formatRoughDuration(record.silentMs)}` : ''}`,
+        why: withDowntime(describeLeadershipCause(record), record),
       };
     case 'start':
       return { what: `${record.nodeId} was started`, why: null };
-    case 'member':
-      return describeMemberChange(record);
+    case 'member': {
+      const { what, why } = describeMemberChange(record);
+      return { what, why: withDowntime(why, record) };
+    }
     default:
       return unreachable(record);
   }
 }
 
-function formatRoughDuration(ms: number): string {
-  const [unitMs, unit] = ms < 120_000 ? [1_000, 's'] : ms < 7_200_000 ? [60_000, 'min'] : [3_600_000, 'h'];
-  return `${Math.round(ms / unitMs)} ${unit}`;
+/** Appends the length of the downtime, and what the members have reported about it. */
+function withDowntime(cause: string | null, record: ClusterRecord): string | null {
+  const downtime = downtimeOf(record);
+  if (downtime === null) return cause;
+  return [cause, describeLength(downtime), ...describeAbsences(downtime)].filter(Boolean).join('. ');
 }
 
 function describeLeadershipCause({
@@ -160,11 +188,11 @@ function describeLeadershipCause({
     case 'removed':
       return `${before} was removed from the cluster${by == null ? '' : ` by ${describeActor(by)}`}`;
     case 'process_ended':
-      return `the process of ${before} had ended: it crashed, or was killed`;
+      return `${before} had exited, or lost its connection`;
     case 'silent':
-      return `${before} was unresponsive for too long: it was overloaded or partitioned, or its machine had failed`;
+      return `it had lost contact with ${before}`;
     case 'none_known':
-      return `it had just started and found no leader`;
+      return 'it had seen no leader since its start';
     default:
       return unreachable(cause);
   }

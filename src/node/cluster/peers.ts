@@ -8,6 +8,7 @@ import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { EntryContent } from '../../tasks/log/entry.ts';
 import { getMaxPayloadWarning } from '../../transport/counts.ts';
 import type { PeerBatch, Transport } from '../../transport/transport.ts';
+import type { LeaderMarks } from '../downtime/leader-marks.ts';
 import type { ClusterClock } from '../replication/cluster-clock.ts';
 import { PEER_STATUS_TTL_MS } from '../rpc/limits.ts';
 import { parseRpcMessage, type RpcMessage, type SizedRpcMessage, splitIntoBatches } from '../rpc/messages.ts';
@@ -44,6 +45,7 @@ export class PeerMessenger {
   readonly failureDetector: FailureDetector;
   /** Set once the scheduler exists. */
   uptime: Pick<UptimeTracker, 'period' | 'learn'> | null = null;
+  marks: LeaderMarks | null = null;
 
   constructor(options: PeersOptions) {
     this.#options = options;
@@ -142,12 +144,14 @@ export class PeerMessenger {
     for (const batch of splitIntoBatches(raft, notes, () =>
       dropped(to, 'an outgoing RPC message exceeds the maximum message size'),
     )) {
-      const scheduling = batch.raft.some(reachesNextLeader) ? this.uptime?.period : null;
+      const isForNextLeader = batch.raft.some(reachesNextLeader);
+      const scheduling = isForNextLeader ? this.uptime?.period : null;
       transport.send(to, {
         ...batch,
         clockMs: clock.ownMs(),
         clusterMs: clock.nowMs(),
         ...(scheduling && { scheduling }),
+        ...(isForNextLeader && { led: this.marks?.own ?? null }),
       });
     }
   }
@@ -155,7 +159,7 @@ export class PeerMessenger {
   #handleBatch(
     { take, onMessage }: PeersListener,
     from: MemberId,
-    { raft, notes, clockMs, clusterMs, scheduling }: PeerBatch,
+    { raft, notes, clockMs, clusterMs, scheduling, led = scheduling }: PeerBatch,
     incarnation?: number,
   ): void {
     const { clock, dropped } = this.#options;
@@ -163,6 +167,8 @@ export class PeerMessenger {
     if (!clock.addSample(from, clockMs, raft.some(isLeaderMessage) ? clusterMs : null))
       dropped(from, 'invalid timestamp');
     if (scheduling !== undefined) this.uptime?.learn(scheduling, raft.some(isLeaderMessage));
+    if (led && raft.some(isLeaderMessage)) this.marks?.onLeaderMark(led);
+    else if (led) this.marks?.onVote(from, led);
     if (raft.length > 0) take({ type: 'receive', messages: raft });
     for (const rpcMessage of notes) {
       const parsed = parseRpcMessage(rpcMessage);

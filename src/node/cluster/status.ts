@@ -6,6 +6,7 @@ import { type RaftRole, roleOf } from '../../raft/role.ts';
 import type { Configuration, LogIndex, Member, MemberId, Term } from '../../raft/types.ts';
 import { extractNodeId } from '../../raft/types.ts';
 import type { NodeIdentity } from '../../store/data-directory.ts';
+import type { AbsenceReport } from '../../tasks/cluster/cluster-history.ts';
 import type { ClusterSettings, NamedLimit, TargetSettings } from '../../tasks/cluster/operation.ts';
 import type { ClusterProblem } from '../../tasks/cluster/problems.ts';
 import type { Quotas } from '../../tasks/cluster/quotas.ts';
@@ -158,6 +159,7 @@ interface PeerStatusesOptions extends Pick<NodeContext, 'core' | 'leadership' | 
   readonly readHost?: (() => HostStatus | null) | undefined;
   readonly readDiskLimit?: () => number | undefined;
   readonly readCheckpoint?: () => CheckpointHash | undefined;
+  readonly readAbsence?: () => AbsenceReport | undefined;
   /** Unless `isUrgent` is set, the message waits for the next batch. */
   readonly send: (to: MemberId, message: SizedRpcMessage, isUrgent: boolean) => void;
 }
@@ -206,12 +208,14 @@ export class PeerStatusTracker {
     if (remoteLeader !== null) {
       this.#advertisedTerm = term;
       const checkpoint = readCheckpoint?.();
-      if (url === null && inFlight === undefined && host === null && checkpoint === undefined) return;
+      const witnessed = this.#options.readAbsence?.();
+      if (url === null && inFlight === undefined && host === null && checkpoint === undefined && !witnessed) return;
       const status = {
         httpUrl: url ?? PLACEHOLDER_URL,
         ...(inFlight && { inFlight }),
         ...(host && { host }),
         ...(checkpoint && { checkpoint }),
+        ...(witnessed && { witnessed }),
       };
       send(remoteLeader, toSizedRpcMessage({ kind: RPC_KINDS.nodeStatus, ...status }), isUrgent);
     } else if (core.leading !== null) {

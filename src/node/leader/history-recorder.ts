@@ -9,19 +9,22 @@ import { diffMembers, findRequester } from '../../tasks/cluster/member-changes.t
 import type { StateMeta } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
+import { requireUnsent } from '../../tasks/notifications/notification-task.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
+import type { DowntimeAccount, DowntimeRecorder } from './downtime-recorder.ts';
 import { HISTORY_POLL_INTERVAL_MS, MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from './limits.ts';
 import type { LeaderService } from './service-runner.ts';
 
 export interface HistoryRecorderOptions extends Pick<NodeContext, 'identity' | 'projection' | 'replica'> {
+  readonly downtime: DowntimeRecorder;
   /** Whether the member has announced its shutdown. */
   readonly isDraining: (member: Member) => boolean;
 }
 
 /**
- * Leader service that records the cluster history in the log: why this leader was elected, and membership changes. It
+ * Leader service that records the cluster history in the log: elections, downtime and membership changes. It
  * diffs the committed configuration against the recorded members, so a new leader records whatever its predecessor
  * missed. No other operation waits for these records.
  */
@@ -51,15 +54,26 @@ export class HistoryRecorder implements LeaderService {
   }
 
   run(signal: AbortSignal): Promise<void> | undefined {
-    const { replica, identity } = this.#options;
+    const { replica, identity, downtime } = this.#options;
     const configuration = this.#committedConfiguration;
     this.#lastConfiguration = configuration;
     // Members below this feature level cannot apply history events.
     if (configuration === null || featureLevelOf(configuration) < FEATURE_LEVELS.clusterHistory) return undefined;
-    const events = [...this.#electionEvents(configuration), ...this.#membershipEvents(configuration)];
+    const account = this.#isElectionRecorded ? downtime.accountForStall() : this.#accountForElection(configuration);
+    const { monotonicMs } = replica.core;
+    const shouldPollPresence = monotonicMs >= this.#nextPresencePollAtMs;
+    if (shouldPollPresence) this.#nextPresencePollAtMs = monotonicMs + PRESENCE_POLL_INTERVAL_MS;
+    const events = [
+      ...(account?.events ?? []),
+      ...(shouldPollPresence ? downtime.takeReports() : []),
+      ...this.#membershipEvents(configuration, shouldPollPresence),
+    ];
     if (events.length === 0) return undefined;
-    return proposeAsync(replica, { requires: [], events, by: `node:${identity.nodeId}` }).then(({ kind }) => {
-      if (kind === 'applied' && !signal.aborted) this.#isElectionRecorded = true;
+    const requires = events.filter((event) => event.type === 'TaskCreated').map(requireUnsent);
+    return proposeAsync(replica, { requires, events, by: `node:${identity.nodeId}` }).then(({ kind }) => {
+      if (kind !== 'applied' || signal.aborted) return;
+      this.#isElectionRecorded = true;
+      account?.onApplied();
     });
   }
 
@@ -68,25 +82,26 @@ export class HistoryRecorder implements LeaderService {
     return configurationAt(configurations, commitIndex)?.configuration ?? null;
   }
 
-  #electionEvents({ members }: Configuration): readonly TaskEvent[] {
-    const { identity, projection, replica, isDraining } = this.#options;
+  #accountForElection({ members }: Configuration): DowntimeAccount | null {
+    const { identity, projection, replica, isDraining, downtime } = this.#options;
     const { leading, role } = replica.core;
-    if (this.#isElectionRecorded || leading === null) return [];
+    if (leading === null) return null;
     const before = members.find((member) => memberIdOf(member) === leading.predecessor.before);
-    const { silentMs } = leading.predecessor;
     const election = electionOf(identity, leading.predecessor, projection.entities.meta(), {
       isMember: before !== undefined,
       isStopping: before !== undefined && isDraining(before),
     });
-    return [{ type: 'LeaderElected', nodeId: identity.nodeId, term: role.context.term, silentMs, ...election }];
+    return downtime.accountForElection({
+      type: 'LeaderElected',
+      nodeId: identity.nodeId,
+      term: role.context.term,
+      ...election,
+    });
   }
 
-  #membershipEvents(configuration: Configuration): readonly TaskEvent[] {
+  #membershipEvents(configuration: Configuration, shouldPollPresence: boolean): readonly TaskEvent[] {
     if (isJoint(configuration)) return [];
-    const { core } = this.#options.replica;
     const meta = this.#options.projection.entities.meta();
-    const shouldPollPresence = core.monotonicMs >= this.#nextPresencePollAtMs;
-    if (shouldPollPresence) this.#nextPresencePollAtMs = core.monotonicMs + PRESENCE_POLL_INTERVAL_MS;
     const members = configuration.members.map((member): RecordedMember => {
       const { nodeId, instance, kind } = member;
       const known = meta.members?.find((one) => one.nodeId === nodeId && one.instance === instance)?.away;
@@ -130,7 +145,9 @@ function electionOf(
   const { history = [], operations = [], drained = [], nodes } = meta;
   if (before === null) {
     // A leader that lost its quorum can be re-elected without having seen another leader.
-    const last = history.findLast((record) => record.type === 'leader' || record.nodeId === nodeId);
+    const last = history.findLast(
+      (record) => record.type === 'leader' || (record.type === 'start' && record.nodeId === nodeId),
+    );
     const isSameIncarnation = nodes[nodeId]?.instance === instance && nodes[nodeId].incarnation === incarnation;
     const isReelected = isSameIncarnation && last?.type === 'leader' && last.nodeId === nodeId;
     return isReelected ? { before: nodeId, cause: 'silent', by: null } : { before, cause: 'none_known', by: null };

@@ -18,6 +18,8 @@ export const LOST_CLAIMS_POLL_INTERVAL_MS = 50;
 export const HISTORY_POLL_INTERVAL_MS = 100;
 export const PRESENCE_POLL_INTERVAL_MS = 1_000;
 export const MEMBER_UNRESPONSIVE_AFTER_MS = 10_000;
+/** A leader that stays in office records a stall of this length as downtime. */
+export const RECORDED_STALL_MS_MIN = 5_000;
 /**
  * How many tasks are replanned at a time after a clock step, and how many executions of each are read. That covers all
  * retained executions except dead letters.

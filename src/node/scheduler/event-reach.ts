@@ -58,6 +58,7 @@ export const EVENT_REACH: ReachByType = {
   NodeDrained: 'all',
   NodeUndrained: 'all',
   LeaderElected: 'all',
+  AbsenceRecorded: 'all',
   MembersRecorded: 'all',
   OperationRequested: 'all',
   OperationEnded: 'all',

@@ -3,15 +3,41 @@
  * operator investigate an incident after log compaction has discarded the entries.
  */
 export type ClusterRecord =
-  | ({ readonly type: 'leader'; readonly atMs: number; readonly nodeId: string; readonly term: number } & Election)
+  | ({ readonly type: 'leader'; readonly atMs: number; readonly nodeId: string; readonly term: number } & Election &
+      Witnessed)
   | { readonly type: 'start'; readonly atMs: number; readonly nodeId: string }
-  | ({ readonly type: 'member'; readonly atMs: number } & MemberChange);
+  | ({ readonly type: 'member'; readonly atMs: number } & MemberChange & Witnessed);
+
+interface Witnessed {
+  /** What members have reported about the downtime that this record ended. Since entry version 17. */
+  readonly absences?: readonly Absence[];
+}
+
+export const ABSENCE_CAUSES = ['no_nats', 'no_quorum', 'stalled', 'stopped', 'crashed'] as const;
+
+export interface Period {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+/** A period in which a member could not take part, as that member itself observed it. */
+export interface Absence extends Period {
+  readonly nodeId: string;
+  readonly cause: (typeof ABSENCE_CAUSES)[number];
+  /** With `no_quorum`, the voters from which no message arrived. */
+  readonly unheard: readonly string[];
+}
+
+export interface AbsenceReport {
+  readonly recordAtMs: number;
+  readonly absence: Absence;
+}
 
 export interface Election {
   /** The previous leader, as far as the new leader knew. */
   readonly before: string | null;
   readonly cause: LeadershipCause;
-  /** How long the previous leader had been unresponsive before the election. No task fires without a leader. */
+  /** The time since a leader was last known to work, or 0 if that is unknown. No task fires without a leader. */
   readonly silentMs: number;
   /** The operator who requested the leadership change. Null if no operator did. */
   readonly by: string | null;
@@ -45,6 +71,8 @@ export interface MemberChange {
    * - `answers`: the node responds again without having restarted
    */
   readonly change: 'known' | 'joined' | 'returned' | 'promoted' | 'removed' | 'stopped' | 'silent' | 'answers';
+  /** Set if the leader itself `answers` after a stall, and no other was elected. Since entry version 17. */
+  readonly silentMs?: number;
   /** The operator who requested the change. Null if no operator did. */
   readonly by: string | null;
 }

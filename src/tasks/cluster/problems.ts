@@ -45,7 +45,7 @@ export interface ProblemChanges {
 }
 
 /** How long a problem, or its end, must last before it is notified. */
-const NOTIFY_AFTER_MS = 60_000;
+export const NOTIFY_AFTER_MS = 60_000;
 /** Long enough for a reboot, or for a pod to move to another machine. */
 const MEMBER_NOTIFY_AFTER_MS = 300_000;
 /** The text can quote a server's error message. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { describeClusterRecord } from '../../../src/api/admin/history.ts';
+import { DowntimeRecorder } from '../../../src/node/leader/downtime-recorder.ts';
 import { HistoryRecorder, type HistoryRecorderOptions } from '../../../src/node/leader/history-recorder.ts';
 import { MEMBER_UNRESPONSIVE_AFTER_MS, PRESENCE_POLL_INTERVAL_MS } from '../../../src/node/leader/limits.ts';
 import type { ProposeOutcome } from '../../../src/node/replication/proposal-queue.ts';
@@ -29,11 +30,16 @@ function createLeader(...names: readonly string[]) {
     responsiveSinceMs: 0,
     self: 'n1/i',
     commitIndex: 1,
+    configuration: { featureLevel: ENTRY_VERSION },
+    voters: { incoming: ['n1/i'], outgoing: null },
     configurations: [{ index: 1, configuration: { members: [] as object[], featureLevel: ENTRY_VERSION } }],
     leading: { peers, predecessor: NO_PREDECESSOR },
     role: { context: { term: 1 } },
   };
+  const witness = { marks: { adoptNewest: () => null, onLeaderMark() {} }, findStall() {}, nextReport() {} };
+  const clock = { nowMs: () => core.monotonicMs, monotonicMs: () => core.monotonicMs };
   const recorder = new HistoryRecorder({
+    downtime: new DowntimeRecorder({ core, clock, witness, recipient: null }),
     identity: { nodeId: 'n1', instance: 'i', incarnation: 1 },
     projection: { entities: scenario.state },
     isDraining: ({ nodeId }: { readonly nodeId: string }) => stopping.has(nodeId),
@@ -98,7 +104,7 @@ function createLeader(...names: readonly string[]) {
 test('the history records each membership change once, with the user who requested it', async () => {
   const leader = createLeader('n1', 'n2');
   assert.deepEqual(await leader.advance(0), [
-    'n1 became the leader: it had just started and found no leader',
+    'n1 became the leader: it had seen no leader since its start',
     'n1 was a voter when this history began',
     'n2 was a voter when this history began',
   ]);
@@ -147,10 +153,10 @@ test('the history records the cause of each leader election', async () => {
   const before = 'n2/i';
   leader.predecessor({ before, isGone: true, silentMs: 27_300 });
   const crashed =
-    'n1 became the leader: the process of n2 had ended: it crashed, or was killed. The cluster had no leader for 27 s';
+    'n1 became the leader: n2 had exited, or lost its connection. The cluster had no working leader for about 27 s';
   assert.deepEqual(await leader.advance(0), [crashed]);
   leader.predecessor({ before });
-  assert.match((await leader.advance(0)).join(), /^n1 became the leader: n2 was unresponsive for too long/);
+  assert.match((await leader.advance(0)).join(), /^n1 became the leader: it had lost contact with n2$/);
   leader.requestOperation({ type: 'transfer-leadership', to: 'n1' });
   leader.predecessor({ before, wasHandedOver: true });
   assert.deepEqual(await leader.advance(0), [
@@ -163,9 +169,7 @@ test('the history records the cause of each leader election', async () => {
   ]);
   leader.predecessor({});
   leader.recordStart('n1');
-  assert.deepEqual((await leader.advance(0)).slice(1), [
-    'n1 became the leader: it had just started and found no leader',
-  ]);
+  assert.deepEqual((await leader.advance(0)).slice(1), ['n1 became the leader: it had seen no leader since its start']);
   leader.requestOperation({ type: 'remove-member', nodeId: 'n2', acceptLostMajority: false });
   leader.setMembers('n1');
   leader.predecessor({ before, wasHandedOver: true });

@@ -1,4 +1,5 @@
 import type { ClusterRecord } from '../../cluster/cluster-history.ts';
+import { lacksAbsence } from '../../cluster/downtime.ts';
 import { NO_TASK } from '../../decide/command.ts';
 import type { StateMeta } from '../../entities.ts';
 import { CLUSTER_HISTORY_RECORDS_MAX } from '../../limits.ts';
@@ -12,6 +13,14 @@ export const clusterHandlers = {
   LeaderElected: onMeta((meta, { type: _, ...election }, { atMs }) =>
     appendClusterRecord(meta, { type: 'leader', atMs, ...election }),
   ),
+  AbsenceRecorded: onMeta((meta, { recordAtMs, absence }) => ({
+    ...meta,
+    history: (meta.history ?? []).map((record) =>
+      record.type !== 'start' && record.atMs === recordAtMs && lacksAbsence(record, absence)
+        ? { ...record, absences: [...(record.absences ?? []), absence] }
+        : record,
+    ),
+  })),
   MembersRecorded(state, { members, changes }, { atMs }) {
     const records = changes.map((change): ClusterRecord => ({ type: 'member', atMs, ...change }));
     state.putMeta(records.reduce(appendClusterRecord, { ...state.meta(), members }));

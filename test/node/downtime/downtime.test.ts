@@ -1,0 +1,115 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { describeClusterRecord } from '../../../src/api/admin/history.ts';
+import { LeaderMarks } from '../../../src/node/downtime/leader-marks.ts';
+import { NOTIFICATION_FORMATS } from '../../../src/tasks/notifications/formats.ts';
+import { buildDowntimeNotification } from '../../../src/tasks/notifications/problem-notification.ts';
+import { startSteppedCluster } from '../../harness/stepped-cluster.ts';
+
+const PROBLEM_URL = 'http://alerts.test/problems';
+
+async function start(t, voters, { featureLevel = undefined, ...settings } = {}) {
+  const files = new Map();
+  const settingsOf = (nodeId) => ({
+    ...settings,
+    onProblemUrl: PROBLEM_URL,
+    presence: { restored: files.get(nodeId) ?? null, save: (presence) => files.set(nodeId, presence) },
+  });
+  const world = startSteppedCluster(voters, undefined, { settingsOf, featureLevel });
+  const { cluster, clock } = world;
+  t.after(world.stop);
+  const settle = async () => {
+    await world.waitUntilAllReady();
+    await world.pass(2_500);
+  };
+  await settle();
+  return {
+    files,
+    async stall(ms) {
+      clock.stall(ms);
+      await settle();
+    },
+    async killAll(ms) {
+      for (const node of cluster.nodes()) node.kill();
+      clock.pass(ms);
+      for (const nodeId of voters) cluster.restart(nodeId);
+      await settle();
+    },
+    listDowntimes: () =>
+      cluster
+        .leader()
+        .node.view('history')
+        .map((record) => describeClusterRecord(record).why)
+        .filter((why) => why?.includes('no working leader')),
+    listAlerts: () => cluster.sent.map(({ request }) => JSON.parse(Buffer.from(request.body))),
+  };
+}
+
+test('after all nodes were killed for a minute, the history has the length and causes, and one alert follows', async (t) => {
+  const world = await start(t, ['n1', 'n2', 'n3']);
+  assert.deepEqual(world.listDowntimes(), []);
+  await world.killAll(70_000);
+  assert.match(world.listDowntimes().join(), /up to 7\d s(\. n\d ended without a clean shutdown, [^.]*){3}$/);
+  await world.killAll(20_000);
+  assert.match(world.listDowntimes()[1], /leader for up to 2\d s/);
+  const alerts = world
+    .listAlerts()
+    .map(({ type, started, resolved, downtime }) => [type, started, resolved, downtime.estimated]);
+  assert.deepEqual(alerts, [['problems.changed', [], [], true]]);
+});
+
+for (const [featureLevel, expected] of [
+  [17, ['The cluster had no working leader for about 70 s. n1 was stalled for 70 s']],
+  [16, []],
+])
+  test(`at level ${featureLevel}, a single node notifies of its stall once`, async (t) => {
+    const world = await start(t, ['n1'], { featureLevel });
+    await world.stall(3_000);
+    await world.stall(70_000);
+    assert.deepEqual(world.listDowntimes(), expected);
+    assert.equal(world.listAlerts().length, 1);
+  });
+
+test('without its file, a single node reports no downtime', async (t) => {
+  const world = await start(t, ['n1']);
+  world.files.clear();
+  await world.killAll(70_000);
+  assert.deepEqual([world.listDowntimes(), world.listAlerts()], [[], []]);
+});
+
+test('the jump of a test clock is no downtime', async (t) => {
+  const world = await start(t, ['n1'], { hasTestClock: true });
+  await world.stall(70_000);
+  await world.killAll(70_000);
+  assert.deepEqual([world.listDowntimes(), world.listAlerts()], [[], []]);
+});
+
+test("a winner takes a voter's mark, unless that voter was away", () => {
+  const mark = { term: 1, throughMs: 5 };
+  for (const [away, expected] of [
+    [undefined, mark],
+    ['silent', null],
+  ]) {
+    const members = [{ nodeId: 'n2', instance: 'i', away }];
+    const marks = new LeaderMarks({ core: { configuration: { members } }, meta: () => ({ members }) }, null);
+    marks.onVote('n2/i', mark);
+    assert.deepEqual(marks.adoptNewest(), expected);
+  }
+});
+
+test('the notification has the length and the cause in every format', () => {
+  const period = { fromMs: 0, untilMs: 70_000 };
+  const downtime = {
+    ...period,
+    isUpperBound: false,
+    absences: [{ ...period, nodeId: 'n1', cause: 'no_nats', unheard: [] }],
+  };
+  for (const recipient of [
+    { url: 'mailto:ops@example.com' },
+    ...NOTIFICATION_FORMATS.map((format) => ({ url: PROBLEM_URL, format })),
+  ])
+    assert.match(
+      buildDowntimeNotification(downtime, recipient, 'c').callback.body,
+      /about 70 s.*n1 could not use NATS/,
+    );
+});
