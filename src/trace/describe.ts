@@ -65,7 +65,7 @@ const OTHER_DESCRIPTIONS: Readonly<Record<string, (also: Readonly<Record<string,
   retire: () => 'is shutting down',
   unreachable: ({ peer }) => `cannot reach ${peer}`,
   'look-for': ({ peer }) => `lost contact with ${peer} and pings it`,
-  absent: ({ peer }) => `${peer} is down`,
+  absent: ({ peer }) => `${peer} has exited or lost its connection`,
 };
 
 /** Describes messages, grouped by kind. */

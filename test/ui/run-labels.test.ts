@@ -96,7 +96,7 @@ test('task history records have labels, and missed due times are flagged', () =>
   assert.match(describeHistoryRecord(record('TaskPausedAsGone')), /^Paused automatically.*410$/);
   assert.equal(describeHistoryRecord(record('DueTimesSkipped')), 'Missed: the reason was not recorded');
   const doubtful = { ...record('DueTimesSkipped'), reason: 'node_lost' };
-  assert.equal(describeHistoryRecord(doubtful), 'Missed: its node was down; it may have been sent');
+  assert.equal(describeHistoryRecord(doubtful), 'Missed: its node was down or unreachable; it may have been sent');
   const failed = { ...record('DueTimesSkipped'), reason: 'target_down', has_failed_run: true };
   assert.equal(describeHistoryRecord(failed), 'Failed or missed: at least one run reached its target and failed');
   const busy = { ...record('DueTimesSkipped'), reason: 'overlap' };

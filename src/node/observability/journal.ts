@@ -65,7 +65,7 @@ export function explainPreviousExit({ records, isCorrupt }: JournalContent): str
   const cause = reason === undefined ? '' : ` (${reason})`;
   if (last.event === 'exit' || last.to === 'halted') return `the previous process exited abruptly${cause}`;
   if (last.to === 'stopped') return `the previous process shut down${cause}`;
-  if (last.to === 'draining') return `the previous process was killed before it finished its shutdown${cause}`;
+  if (last.to === 'draining') return `the previous process ended before it finished its shutdown${cause}`;
   if (last.to === 'storageFailed') return `the previous process ended after a storage failure${cause}`;
   return 'the previous process recorded no shutdown (it was killed or ran out of memory, or its host or disk failed)';
 }

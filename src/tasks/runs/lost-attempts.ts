@@ -22,7 +22,11 @@ export function decideLostAttempt(
   const { number: attempt, claimedAtMs: startedAtMs } = attempts.at(-1) as Attempt;
   const spreadMs = Math.min(timeoutMs, LOST_RETRY_SPREAD_MAX_MS, finalAttemptAtMs(task, execution) - nowMs);
   const delayMs = countEarlierLosses(execution) === 0 ? 0 : Math.max(0, Math.round(random * spreadMs));
-  const failure = { status: null, error: 'node_lost', excerpt: 'the node failed during the attempt' };
+  const failure = {
+    status: null,
+    error: 'node_lost',
+    excerpt: 'the node exited or was unreachable during the attempt',
+  };
   const measured = { taskId, run, attempt, startedAtMs, endedAtMs: nowMs, ...failure };
   if (!isNextLossFree(execution)) return decideRetry(task, execution, measured, context, delayMs);
   return state === 'running'

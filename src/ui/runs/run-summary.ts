@@ -60,7 +60,7 @@ export function lastAttemptDurationMs({ attempts, state }: Execution, nowMs: num
 export function describeResult({ attempts }: Execution, target: string | null, isJob = false): string | null {
   const last = attempts.findLast(({ result }) => result !== 'open' && result !== 'withheld');
   if (last === undefined) return null;
-  if (last.result === 'lost') return 'the sending node failed';
+  if (last.result === 'lost') return 'the sending node exited or was unreachable';
   const message = formatHandlerMessage(last, isJob);
   if (message !== null) return message;
   const parts = [

@@ -47,7 +47,7 @@ const SKIP_REASON_LABELS: Readonly<Record<string, string>> = {
   overlap: 'the previous run was still in progress',
   no_room: 'its target or limit had no capacity',
   target_down: 'its target was down',
-  node_lost: 'its node was down; it may have been sent',
+  node_lost: 'its node was down or unreachable; it may have been sent',
   changed: 'the task was changed',
   calendar_changed: 'a calendar was changed',
 };
