@@ -8,7 +8,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import type { StepRecord, TraceRecord } from '../../src/trace/format.ts';
 import { readTrace, writeTrace } from '../../src/trace/read-trace.ts';
 import type { ClusterHistoryResponse } from '../../src/ui/api/responses.ts';
-import { replayUrl } from '../../src/ui/debugger/replay-link.ts';
+import { historyReplayUrl, replayUrl } from '../../src/ui/debugger/replay-link.ts';
 import { createTask, readJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
 import { startNodeProcess } from '../harness/node-process.ts';
@@ -53,8 +53,8 @@ const waitForRole = (page: Page, node: string, role: string): Promise<void> =>
  * Waits until the newest election in the history is that of the current leader. A leader records its election only
  * after it has taken over, and until then the history may show an earlier election of the same node.
  */
-async function waitForRecordedElection(cluster: NatsCluster): Promise<{ leader: string; atMs: number }> {
-  const election = { leader: '', atMs: 0 };
+async function waitForRecordedElection(cluster: NatsCluster): Promise<{ leader: string; atMs: number; href: string }> {
+  const election = { leader: '', atMs: 0, href: '' };
   await until(
     async () => {
       election.leader = await cluster.leader();
@@ -62,6 +62,7 @@ async function waitForRecordedElection(cluster: NatsCluster): Promise<{ leader: 
       const { items } = (await readJson<Partial<ClusterHistoryResponse>>(`${url}/v1/cluster/history`)).value;
       const newest = items?.find(({ kind }) => kind === 'leader_elected');
       election.atMs = Date.parse(newest?.at ?? '');
+      election.href = newest === undefined ? '' : historyReplayUrl(newest);
       return newest?.what.startsWith(`${election.leader} `) === true;
     },
     () => `the history lacks the election of ${election.leader}`,
@@ -177,14 +178,14 @@ describe('the debugger on a three-node cluster', () => {
     });
     const { leader: killed } = await waitForRecordedElection(cluster);
     await cluster.kill(killed, 'SIGKILL');
-    const { leader: next, atMs } = await waitForRecordedElection(cluster);
+    const { leader: next, atMs, href } = await waitForRecordedElection(cluster);
     const voter = MEMBERS.find((node) => node !== killed && node !== next);
     // The replay needs the trace of the new leader, and a node omits the trace of a peer that responds slowly.
     const { url } = cluster.node(next);
     const { page, pageErrors } = await openPage(t, browser, `${url}/#/cluster`);
     await page
       .getByRole('link', { name: `Replay: ${next} became the leader` })
-      .and(page.locator(`[href="${replayUrl(atMs)}"]`))
+      .and(page.locator(`[href="${href}"]`))
       .click();
     const last = page.getByRole('listitem').last();
     await last.getByText(/^At this time/).waitFor();
@@ -206,7 +207,7 @@ describe('the debugger on a three-node cluster', () => {
     await electionStep.first().waitFor({ state: 'detached' });
     while (await nextButton.isEnabled()) await nextButton.press('Enter');
     await page.getByText(`At the end, ${next} is the leader.`).waitFor();
-    await page.getByRole('region', { name: killed, exact: true }).getByText('is down').waitFor();
+    await page.getByRole('region', { name: killed, exact: true }).getByText('is unreachable').waitFor();
     await page.locator('.arrow-label', { hasText: 'no data' }).first().waitFor({ state: 'attached' });
     assert.equal(await page.locator('.arrow-lost').count(), 0);
     await show(page, 'Messages');
@@ -219,6 +220,12 @@ describe('the debugger on a three-node cluster', () => {
       .locator('.actor-events bdi', { hasText: /^(← heartbeat n\d · → heartbeat-answer n\d|→ heartbeat n\d n\d)$/ })
       .first()
       .waitFor();
+
+    const missingStart = page.getByText('no longer have that part');
+    assert.equal(await missingStart.count(), 0);
+    await page.goto(new URL(replayUrl(atMs - 2 * 86_400_000, atMs), url).href);
+    await missingStart.waitFor();
+    await page.getByText(/No trace is retained for [\d-]+ [\d:]+ to [\d-]+ [\d:]+/).waitFor();
     await cluster.start(killed);
 
     // The leader may have been killed before it claimed the first run, so the run need not exist yet.

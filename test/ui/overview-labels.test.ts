@@ -7,7 +7,7 @@ import type {
   Incident,
   StatisticsResponse,
 } from '../../src/ui/api/responses.ts';
-import { findRecentElections } from '../../src/ui/cluster/cluster-labels.ts';
+import { findRecentInterruptions } from '../../src/ui/cluster/cluster-labels.ts';
 import { incidentUrl } from '../../src/ui/overview/incident-links.ts';
 import { formatStatisticsPeriod, formatSuccessRate, selectSeries } from '../../src/ui/overview/statistics-series.ts';
 
@@ -85,5 +85,16 @@ test('recent elections exclude old ones and the first election after a start', (
     { kind: 'leader_elected', cause: 'none_known', at: toIso(7_000_000) },
     { kind: 'leader_elected', cause: 'silent', at: toIso(1_000_000) },
   ] as unknown as ClusterHistoryResponse['items'];
-  assert.deepEqual(findRecentElections(items, 9_000_000), [items[1]]);
+  assert.deepEqual(findRecentInterruptions(items, 9_000_000), [items[1]]);
+});
+
+test('recent interruptions include a stall without an election, and a restart of all nodes', () => {
+  const downtime = { from: toIso(0) };
+  const items = [
+    { kind: 'member_answers', cause: null, at: toIso(9_000_000) },
+    { kind: 'member_answers', cause: null, at: toIso(8_000_000), downtime },
+    { kind: 'leader_elected', cause: 'none_known', at: toIso(7_000_000), downtime },
+    { kind: 'member_answers', cause: null, at: toIso(1_000_000), downtime },
+  ] as unknown as ClusterHistoryResponse['items'];
+  assert.deepEqual(findRecentInterruptions(items, 9_000_000), [items[1], items[2]]);
 });

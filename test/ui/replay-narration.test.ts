@@ -8,7 +8,7 @@ import type { CommandId } from '../../src/tasks/decide/command.ts';
 import type { StepRecord, TracedMessage, TraceRecord, TransitionRecord } from '../../src/trace/format.ts';
 import { canReplay } from '../../src/ui/cluster/cluster-labels.ts';
 import { describeNodeRole } from '../../src/ui/debugger/narration/node-labels.ts';
-import { parseReplayLink, replayUrl } from '../../src/ui/debugger/replay-link.ts';
+import { findLateStartMs, historyReplayUrl, parseReplayLink, replayUrl } from '../../src/ui/debugger/replay-link.ts';
 import { narrateReplay } from '../../src/ui/debugger/replay-narration.ts';
 
 /** Tests the narration of a real cluster's elections from the traces that its nodes have retained. */
@@ -63,7 +63,7 @@ describe('the narration of an election', () => {
     const sentences = moments.map(({ sentence }) => sentence);
     const patterns = [
       /^At this time, n1 is the leader\.$/,
-      /^n3 detects that n1 is down\. It starts a pre-vote/,
+      /^n3 detects that n1 has exited or lost its connection\. It starts a pre-vote/,
       /^n2 would vote for n3\./,
       /^A majority would, so n3 votes for itself/,
       /^n2 votes for n3\.$/,
@@ -80,7 +80,11 @@ describe('the narration of an election', () => {
     const first = moments.map(
       ({ nodes }) => `${nodes[0]?.node} ${nodes[0] === undefined ? '' : describeNodeRole(nodes[0])}`,
     );
-    assert.deepEqual(first.slice(0, -1), ['n1 is the leader', ...Array(6).fill('n1 is down'), 'n1 has no leader']);
+    assert.deepEqual(first.slice(0, -1), [
+      'n1 is the leader',
+      ...Array(6).fill('n1 is unreachable'),
+      'n1 has no leader',
+    ]);
   });
 
   const n1Leads: Role = { role: 'leader', term: 1, vote: 'n1/i1', leader: 'n1/i1' };
@@ -90,7 +94,7 @@ describe('the narration of an election', () => {
       ?.nodes.map(describeNodeRole);
 
   test('a killed leader whose own lines have survived is not shown as a second leader', () => {
-    assert.deepEqual(rolesAt(/^n2 follows/, KILLED), ['is down', 'follows n3', 'is the leader']);
+    assert.deepEqual(rolesAt(/^n2 follows/, KILLED), ['is unreachable', 'follows n3', 'is the leader']);
     assert.deepEqual(rolesAt(/^n2 follows/, KILLED.slice(1)), ['status unknown', 'follows n3', 'is the leader']);
   });
 
@@ -102,6 +106,7 @@ describe('the narration of an election', () => {
   test('a node is down after it has shut down', () => {
     const stopped = { ...started(60, 'n1'), event: 'STOP', to: 'stopped' };
     assert.equal(rolesAt(/^n1 has stopped/, [stopped])?.[0], 'is down');
+    assert.equal(rolesAt(/^n2 follows/, [stopped, ...KILLED])?.[0], 'is down');
     const crashed = { ...stopped, event: 'exit', from: 'serving', to: 'serving' };
     assert.equal(rolesAt(/^n1 has exited abruptly/, [crashed])?.[0], 'is down');
   });
@@ -159,6 +164,13 @@ describe('the narration of an election', () => {
     assert.deepEqual(won?.nodes.map(describeNodeRole), ['status unknown', 'is the leader']);
   });
 
+  test('a replay whose start is not retained begins at the first line, and claims nothing about the time before', () => {
+    const startOf = (fromMs: number) => narrateReplay(['n1', 'n2', 'n3'], KILLED, new Map(), fromMs).moments[0]?.atMs;
+    assert.deepEqual([findLateStartMs(KILLED, -12_000), startOf(-12_000)], [null, -12_000]);
+    assert.deepEqual([findLateStartMs(KILLED, -18_000), startOf(-18_000)], [100, 100]);
+    assert.equal(findLateStartMs([], 0), null);
+  });
+
   test('an empty trace has no narration', () => assert.deepEqual(narrateReplay(['n1'], []).moments, []));
 });
 
@@ -167,6 +179,22 @@ describe('replay links', () => {
     const atMs = Date.parse('2026-07-01T08:00:00Z');
     const link = parseReplayLink(new URL(replayUrl(atMs), 'http://node/').hash);
     assert.deepEqual(link, { about: 'time', fromMs: atMs - 10_000, toMs: atMs + 5_000 });
+  });
+
+  test('the replay of a downtime starts before it began, or before the election if its length is unknown', async () => {
+    const atMs = Date.parse('2026-07-01T08:00:00Z');
+    for (const silentMs of [0, 600_000]) {
+      const history: ClusterRecord[] = [
+        { type: 'leader', atMs, nodeId: 'n3', term: 2, before: 'n1', cause: 'silent', silentMs, by: null },
+      ];
+      const node = { view: (name: string) => (name === 'history' ? history : []) };
+      const listed = await historyOperation.run({}, { node } as unknown as AdminContext);
+      assert.ok(listed.ok);
+      const links = listed.result.items.map((item) =>
+        parseReplayLink(new URL(historyReplayUrl(item), 'http://node/').hash),
+      );
+      assert.deepEqual(links, [{ about: 'time', fromMs: atMs - silentMs - 10_000, toMs: atMs + 5_000 }]);
+    }
   });
 
   for (const [hash, about] of [

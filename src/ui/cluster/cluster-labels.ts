@@ -61,7 +61,10 @@ export function describeEvent(event: LiveEvent, response = text(event.status)): 
         tone: 'accent',
       };
     case 'AttemptLost':
-      return { label: `attempt ${field('attempt')} of ${run} was lost because its node failed`, tone: 'warn' };
+      return {
+        label: `attempt ${field('attempt')} of ${run} was lost because its node exited or was unreachable`,
+        tone: 'warn',
+      };
     case 'AttemptWithheld':
       return { label: `attempt ${field('attempt')} of ${run} was not sent, because the task changed`, tone: 'idle' };
     case 'ExecutionsWithdrawn':
@@ -223,14 +226,18 @@ const ELECTION_RETENTION_MS = 7 * 24 * 3_600_000;
 export const canReplay = ({ kind, at }: ClusterHistoryResponse['items'][number], nowMs: number): boolean =>
   kind !== 'operation' && kind !== 'member_known' && nowMs - Date.parse(at) < ELECTION_RETENTION_MS;
 
-const RECENT_ELECTION_MS = 3_600_000;
+const RECENT_INTERRUPTION_MS = 3_600_000;
 
-/** Returns the leader changes of the last hour, newest first. The first election after a start is not a change. */
-export const findRecentElections = (
+/**
+ * Returns the downtimes and leader changes of the last hour, newest first. The first election after a start is not a
+ * change.
+ */
+export const findRecentInterruptions = (
   items: ClusterHistoryResponse['items'],
   nowMs: number,
 ): ClusterHistoryResponse['items'] =>
   items.filter(
-    ({ kind, cause, at }) =>
-      kind === 'leader_elected' && cause !== 'none_known' && nowMs - Date.parse(at) < RECENT_ELECTION_MS,
+    ({ kind, cause, at, downtime }) =>
+      (downtime !== undefined || (kind === 'leader_elected' && cause !== 'none_known')) &&
+      nowMs - Date.parse(at) < RECENT_INTERRUPTION_MS,
   );

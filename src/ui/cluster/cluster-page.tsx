@@ -16,7 +16,7 @@ import { formatDateTime, formatStartTime } from '../components/relative-time.ts'
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
-import { replayUrl } from '../debugger/replay-link.ts';
+import { historyReplayUrl } from '../debugger/replay-link.ts';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
@@ -44,6 +44,7 @@ import {
   undrainNode,
 } from './operation.ts';
 import { AddMemberForm, NodeOperations, OperationDialog } from './operations.tsx';
+import { useClusterHistory } from './use-cluster-history.ts';
 
 const REFRESH_INTERVAL_MS = 2_000;
 const RELOAD_THROTTLE_MS = 250;
@@ -315,29 +316,12 @@ function MemberOperations({ cluster, member, onOperation }: MemberOperationsProp
   );
 }
 
-const HISTORY_REFRESH_INTERVAL_MS = 30_000;
 const HISTORY_COLLAPSED_ROWS = 12;
-
-const HISTORY_EVENT_KINDS = new Set([
-  'LeaderElected',
-  'NodeStarted',
-  'MembersRecorded',
-  'OperationRequested',
-  'OperationEnded',
-]);
-const addsToHistory = ({ kind }: LiveEvent): boolean => HISTORY_EVENT_KINDS.has(kind);
 
 /** Shows the cluster history with the reason for each change. The history survives node restarts. */
 function ClusterHistory({ page }: { readonly page: PageContext }) {
   const [isExpanded, setExpanded] = useState(false);
-  const { client, events } = page;
-  const { value, problem, reload } = useFetch<ClusterHistoryResponse>(
-    client,
-    'v1/cluster/history',
-    {},
-    HISTORY_REFRESH_INTERVAL_MS,
-  );
-  useReloadOnEvent(events, addsToHistory, reload);
+  const { value, problem } = useClusterHistory(page);
   const items = value?.items ?? [];
   return (
     <Panel title="History" icon={History}>
@@ -386,7 +370,7 @@ function HistoryItem({ item }: { readonly item: ClusterHistoryResponse['items'][
         {why === null || why === 'done' ? null : <div class="quiet">{why}</div>}
       </div>
       {canReplay(item, Date.now()) ? (
-        <a href={replayUrl(Date.parse(at))} aria-label={`Replay: ${what}`}>
+        <a href={historyReplayUrl(item)} aria-label={`Replay: ${what}`}>
           Replay
         </a>
       ) : null}

@@ -7,6 +7,7 @@ import { sortCausally } from './causal-order.ts';
 import { ArrowMatcher, type MessageArrow } from './narration/message-arrows.ts';
 import type { NarratedMoment, NarratedNode } from './narration/moment.ts';
 import { hasExited, Narrator } from './narration/narrator.ts';
+import { findLateStartMs } from './replay-link.ts';
 
 /** For each node, the time range in which its trace has every election message. Other nodes may lack any record. */
 export type ElectionCoverage = ReadonlyMap<string, TraceTimeRange>;
@@ -42,7 +43,7 @@ export function narrateReplay(
   const tracker = new NodeStatusTracker(nodes, lines);
   if (lines.length === 0) return { moments: [], arrows: [] };
   let last: ReplayMoment = {
-    atMs: fromMs,
+    atMs: findLateStartMs(allLines, fromMs) ?? fromMs,
     node: null,
     sentence: describeInitialLeader(tracker.all),
     nodes: tracker.all,
@@ -139,6 +140,7 @@ class NodeStatusTracker {
       role,
       leader,
       isUnknown: !isSelfReported && role === 'follower',
+      isUnreachable: !isSelfReported && role === null,
       isCutOff: false,
       isSlow: false,
     }));
@@ -188,6 +190,7 @@ class NodeStatusTracker {
   /** A node's own lines take precedence over a peer's report, unless they end without showing that it failed. */
   #recordPeerReport(node: string, status: NodeStatus): void {
     const own = this.#statuses.get(node);
+    if (own?.isSelfReported === true && own.role === null) return;
     const isFailure = status.role === null || (own?.role === 'leader' && status.role !== 'leader');
     if (own?.isSelfReported !== true || (isFailure && this.#silentNodes.has(node))) this.#statuses.set(node, status);
   }

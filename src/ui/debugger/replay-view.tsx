@@ -7,10 +7,15 @@ import { NodeHeader } from './narration/node-header.tsx';
 import { getNodeStyle } from './narration/node-labels.ts';
 import { PlaybackControls } from './narration/playback-controls.tsx';
 import { SequenceDiagram } from './narration/sequence-diagram.tsx';
+import { findLateStartMs } from './replay-link.ts';
 import { narrateReplay } from './replay-narration.ts';
 
-export const formatTimeRange = ({ fromMs, toMs }: Pick<HistoricalTrace, 'fromMs' | 'toMs'>): string =>
-  `${formatDateTime(fromMs)} to ${formatDateTime(toMs).slice(11)}`;
+export function formatTimeRange({ fromMs, toMs }: Pick<HistoricalTrace, 'fromMs' | 'toMs'>): string {
+  const from = formatDateTime(fromMs);
+  const to = formatDateTime(toMs);
+  const isSameDay = from.slice(0, 10) === to.slice(0, 10);
+  return `${from} to ${isSameDay ? to.slice(11) : to}`;
+}
 
 const formatClock = (atMs: number): string =>
   `${formatDateTime(atMs).slice(11)}.${new Date(atMs).toISOString().slice(20, 23)}`;
@@ -24,6 +29,7 @@ interface ReplayProps {
 /** Narrates the elections in a historical trace, and says which parts of the trace are missing. */
 export function Replay(props: ReplayProps) {
   const { unreachableNodes, skipped, lines, fromMs, toMs } = props.past;
+  const lateStartMs = findLateStartMs(lines, fromMs);
   return (
     <>
       {unreachableNodes.length === 0 ? null : (
@@ -37,6 +43,11 @@ export function Replay(props: ReplayProps) {
       {skipped === 0 ? null : (
         <Alert kind="quiet" title={`${pluralize(skipped, 'line', 'lines')} omitted because of the size limit`}>
           Elections and votes have priority, so mostly ordinary steps are missing.
+        </Alert>
+      )}
+      {lateStartMs === null ? null : (
+        <Alert kind="quiet" title={`No trace is retained for ${formatTimeRange({ fromMs, toMs: lateStartMs })}`}>
+          The nodes recorded nothing then, or no longer have that part. The replay starts after it.
         </Alert>
       )}
       {lines.length > 0 ? (

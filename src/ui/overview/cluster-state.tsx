@@ -1,15 +1,13 @@
 import { Crown, Server } from 'lucide-preact';
-import type { ClusterHistoryResponse } from '../api/responses.ts';
-import { useFetch } from '../api/use-fetch.ts';
-import { describeFaultTolerance, findRecentElections, listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
+import { describeFaultTolerance, findRecentInterruptions, listUnresponsiveNodeIds } from '../cluster/cluster-labels.ts';
 import { ClusterProblems } from '../cluster/cluster-problems.tsx';
 import { SchedulingPausedAlert } from '../cluster/scheduling-paused.tsx';
+import { useClusterHistory } from '../cluster/use-cluster-history.ts';
 import { Alert } from '../components/alert.tsx';
 import { useLastKnownStatus } from '../components/last-known-status.ts';
 import { pluralize } from '../components/numbers.ts';
 import { Timestamp, useNow } from '../components/timestamp.tsx';
-import { replayUrl } from '../debugger/replay-link.ts';
-import { useReloadOnEvent } from '../live/live-events.ts';
+import { historyReplayUrl } from '../debugger/replay-link.ts';
 import type { PageContext } from '../page.ts';
 
 /** Shows each cluster problem in one line, with a link to the cluster page for details. */
@@ -48,36 +46,32 @@ export function ClusterState({ page }: { readonly page: PageContext }) {
           <span class="quiet">· leader {leader_id}</span>
         </p>
       </div>
-      <RecentElection page={page} />
+      <RecentInterruption page={page} />
     </div>
   );
 }
 
-/** The history is reloaded on each election. Polling covers tokens whose event stream has no cluster events. */
-const HISTORY_REFRESH_INTERVAL_MS = 60_000;
-
-/** Shows the latest leader change of the last hour, with its cause. */
-function RecentElection({ page: { client, events } }: { readonly page: PageContext }) {
-  const { value, reload } = useFetch<ClusterHistoryResponse>(
-    client,
-    'v1/cluster/history',
-    {},
-    HISTORY_REFRESH_INTERVAL_MS,
-  );
-  useReloadOnEvent(events, ({ kind }) => kind === 'LeaderElected', reload);
-  const elections = findRecentElections(value?.items ?? [], useNow());
-  const [latest] = elections;
+/** Shows the latest downtime or leader change of the last hour, with its cause. */
+function RecentInterruption({ page }: { readonly page: PageContext }) {
+  const { value } = useClusterHistory(page);
+  const interruptions = findRecentInterruptions(value?.items ?? [], useNow());
+  const [latest] = interruptions;
   if (latest === undefined) return null;
-  const count = elections.reduce((sum, { times }) => sum + times, 0);
+  const count = interruptions.reduce((sum, { times }) => sum + times, 0);
+  const noun = interruptions.every(({ kind }) => kind === 'leader_elected') ? 'elections' : 'interruptions';
   return (
-    <section class="status-line" aria-label="Leader election">
+    <section class="status-line" aria-label={latest.kind === 'leader_elected' ? 'Leader election' : 'Downtime'}>
       <Crown size={15} aria-hidden="true" />
       <p>
         <strong>{latest.what}</strong> <Timestamp at={latest.at} />
         {latest.why === null ? '' : `: ${latest.why}`}.{' '}
-        {count === 1 ? null : <a href="#/cluster">{count} recent elections</a>}
+        {count === 1 ? null : (
+          <a href="#/cluster">
+            {count} recent {noun}
+          </a>
+        )}
       </p>
-      <a class="button" href={replayUrl(Date.parse(latest.at))} aria-label={`Replay: ${latest.what}`}>
+      <a class="button" href={historyReplayUrl(latest)} aria-label={`Replay: ${latest.what}`}>
         Replay
       </a>
     </section>

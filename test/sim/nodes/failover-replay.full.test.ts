@@ -5,7 +5,7 @@ import { clusterTraceRoute } from '../../../src/api/http/routes/monitoring/trace
 import type { ApiResult, QueryParams } from '../../../src/ui/api/client.ts';
 import { fetchHistoricalTrace, type HistoricalTrace } from '../../../src/ui/debugger/historical-trace.ts';
 import { describeNodeRole } from '../../../src/ui/debugger/narration/node-labels.ts';
-import { parseReplayLink, replayUrl } from '../../../src/ui/debugger/replay-link.ts';
+import { findLateStartMs, parseReplayLink, replayUrl } from '../../../src/ui/debugger/replay-link.ts';
 import { narrateReplay, type ReplayNarration } from '../../../src/ui/debugger/replay-narration.ts';
 import { draft } from '../../tasks/scenario.ts';
 import type { NodeHost } from './node-process.ts';
@@ -60,11 +60,12 @@ async function startCluster(seed: number, tasks: number) {
   return { world, leader };
 }
 
-/** Loads the replay of a point in time from one node, as the page does. */
+/** Loads the replay of a point in time or a period from one node, as the page does. */
 async function loadReplay(
   world: NodeWorld,
   viewer: NodeHost,
-  atMs: number,
+  fromMs: number,
+  toMs = fromMs,
 ): Promise<HistoricalTrace & ReplayNarration> {
   async function get<T>(_path: string, params: QueryParams = {}): Promise<ApiResult<T>> {
     const query = Object.fromEntries(Object.entries(params).map(([name, value]) => [name, String(value)]));
@@ -74,7 +75,7 @@ async function loadReplay(
     assert.ok('body' in response && typeof response.body === 'string');
     return { ok: true, value: JSON.parse(response.body) } as ApiResult<T>;
   }
-  const link = parseReplayLink(new URL(replayUrl(atMs), 'http://node/').hash) ?? assert.fail();
+  const link = parseReplayLink(new URL(replayUrl(fromMs, toMs), 'http://node/').hash) ?? assert.fail();
   const past = await runUntilSettled(world, fetchHistoricalTrace({ get }, link, false));
   assert.ok('lines' in past);
   return { ...past, ...narrateReplay(past.header.nodes, past.lines, past.coverage, past.fromMs) };
@@ -105,7 +106,7 @@ for (const seed of SEEDS)
     const text = sentences.join('\n');
     assert.equal(sentences[0], `At this time, ${leader.nodeId} is the leader.`);
     for (const expected of [
-      `detects that ${leader.nodeId} is down`,
+      `detects that ${leader.nodeId} has exited or lost its connection`,
       `${voter.nodeId} would vote for ${next.nodeId}.`,
       `${voter.nodeId} votes for ${next.nodeId}.`,
       `${next.nodeId} has a majority of the votes with the vote of ${voter.nodeId}.`,
@@ -116,7 +117,7 @@ for (const seed of SEEDS)
     assert.deepEqual(
       Object.fromEntries(replay.moments.at(-1)?.nodes.map((one) => [one.node, describeNodeRole(one)]) ?? []),
       {
-        [leader.nodeId]: 'is down',
+        [leader.nodeId]: 'is unreachable',
         [next.nodeId]: 'is the leader',
         [voter.nodeId]: `follows ${next.nodeId}`,
       },
@@ -144,6 +145,23 @@ test('the replay of a killed leader is the same after all other steps have expir
     later = await loadReplay(world, next, electedMs);
   }
   assert.deepEqual(toShown(later), toShown(fresh));
+});
+
+test('the replay of an outage of ten minutes shows both the loss of the leader and the election', async () => {
+  const { world, leader } = await startCluster(SEEDS[0] ?? 0, 1);
+  const cutMs = world.nowMs;
+  for (const from of world.hosts)
+    for (const to of world.hosts) if (from !== to) world.network.block(from.number, to.number);
+  await runFor(world, 600_000);
+  world.network.heal();
+  await runUntil(world, () => world.leader !== null);
+  const electedMs = world.nowMs;
+  await runFor(world, 6_000);
+  const { moments, lines, fromMs } = await loadReplay(world, leader, cutMs, electedMs);
+  const text = moments.map(({ sentence }) => sentence).join('\n');
+  assert.ok(text.startsWith(`At this time, ${leader.nodeId} is the leader.`), text);
+  assert.match(text, /has lost contact with the majority.*It is now the leader.*At the end/s);
+  assert.equal(findLateStartMs(lines, fromMs), null);
 });
 
 test('the replay draws the pre-votes that a cut link dropped as lost, but not those that a stalled node has yet to read', async () => {

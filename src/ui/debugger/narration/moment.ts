@@ -2,10 +2,12 @@ import type { RaftRole } from '../../../raft/role.ts';
 
 export interface NarratedNode {
   readonly node: string;
-  /** The node's Raft role, or null if the node is stopped. */
+  /** The node's Raft role, or null if the node is stopped or unreachable. */
   readonly role: RaftRole | null;
   /** Whether the node's state at that time is unknown. This happens only in traces of real clusters. */
   readonly isUnknown?: boolean;
+  /** Whether only its peers report the node as missing. It may be running without a connection. */
+  readonly isUnreachable?: boolean;
   /** The leader that the node knows of. */
   readonly leader: string | null;
   readonly isCutOff: boolean;

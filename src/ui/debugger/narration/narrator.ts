@@ -58,7 +58,7 @@ export class Narrator {
       log: new Map(),
       hasRestarted: true,
       ackedIndex: 0,
-      downLeader: null,
+      absentLeader: null,
       isTransferee: false,
       isCollectingPreVotes: false,
       voteRequests: new Map(),
@@ -76,7 +76,7 @@ export class Narrator {
 
   #observe(state: NodeState, { also = [], got = [], leader }: StepRecord): void {
     const gone = also.find(({ type }) => type === 'absent')?.peer;
-    if (typeof gone === 'string' && gone === leader) state.downLeader = extractNodeId(gone);
+    if (typeof gone === 'string' && gone === leader) state.absentLeader = extractNodeId(gone);
     for (const message of got) if (VOTE_REQUEST_KINDS.has(message.kind)) state.voteRequests.set(message.peer, message);
   }
 
@@ -108,13 +108,13 @@ export class Narrator {
       return `${node} has two of three votes${whose}. It is now the leader.${this.#explainOnce(MAJORITY_EXPLANATION)}`;
     }
     if (role === 'preCandidate' && before.role !== 'preCandidate') {
-      const { downLeader } = state;
-      state.downLeader = null;
+      const { absentLeader } = state;
+      state.absentLeader = null;
       const silent = before.leader === null ? 'from any leader' : `from the leader, ${extractNodeId(before.leader)},`;
       const why =
-        downLeader === null
+        absentLeader === null
           ? `${node} has not heard ${silent} for a while`
-          : `${node} detects that ${downLeader} is down`;
+          : `${node} detects that ${absentLeader} has exited or lost its connection`;
       return `${why}. It starts a pre-vote to check whether the other nodes would vote for it.`;
     }
     if (before.role === 'leader' && role !== 'leader')
@@ -228,8 +228,8 @@ interface NodeState {
   hasRestarted: boolean;
   /** The highest log index that the node has acknowledged to a leader. */
   ackedIndex: number;
-  /** The leader that the node detected as down. */
-  downLeader: string | null;
+  /** The leader for which the node's probe found no connection. */
+  absentLeader: string | null;
   /** Whether the leader is transferring leadership to the node, which then campaigns without a pre-vote. */
   isTransferee: boolean;
   /** Whether the node has started a pre-vote and has not withdrawn from it. */

@@ -10,11 +10,11 @@ export function getNodeStyle({ role, isUnknown = false }: NarratedNode): NodeSty
   return role === 'candidate' || role === 'preCandidate' ? 'asks' : 'follows';
 }
 
-export function describeNodeRole({ role, leader, isUnknown = false }: NarratedNode): string {
+export function describeNodeRole({ role, leader, isUnknown = false, isUnreachable = false }: NarratedNode): string {
   if (isUnknown) return 'status unknown';
   switch (role) {
     case null:
-      return 'is down';
+      return isUnreachable ? 'is unreachable' : 'is down';
     case 'leader':
       return 'is the leader';
     case 'candidate':
