@@ -32,6 +32,7 @@ export class Node implements SchedulerNode {
   }
 
   start(): void {
+    this.#node.actorReader.readUnreadyReason = () => this.health().reason;
     startSubsystems(this.#node, this.#deps, () => this.#deps.events.healthChanged(this.health()));
   }
 

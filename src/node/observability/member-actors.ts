@@ -2,16 +2,18 @@ import { allMemberIds, featureLevelOf } from '../../raft/membership.ts';
 import type { MemberId } from '../../raft/types.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import type { ActorSnapshot, MemberActors } from '../../trace/actor-snapshot.ts';
+import type { AttemptTiming } from '../delivery/http/attempt.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { RPC_KINDS, type RpcMessageOf, type SizedRpcMessage, toSizedRpcMessage } from '../rpc/messages.ts';
 import { PendingRequests } from '../rpc/pending-requests.ts';
 import type { ActorRegistry } from './actor-registry.ts';
-import { ACTOR_READER_TTL_MS, ACTOR_RPC_TIMEOUT_MS } from './limits.ts';
+import { ACTOR_CONTEXT_CHARS_MAX, ACTOR_READER_TTL_MS, ACTOR_RPC_TIMEOUT_MS } from './limits.ts';
 
 interface MemberActorReaderOptions extends Pick<NodeContext, 'core' | 'clock'> {
   readonly registry: ActorRegistry;
   /** Returns the state of an attempt that this node is sending, or null. */
   readonly attemptStateOf: (key: string) => string | null;
+  readonly attemptTimingOf: (key: string) => AttemptTiming | null;
   /** Returns the name of the rate limit that delays an attempt on this node, or null. */
   readonly rateLimitOf: (key: string) => string | null;
   readonly send: (to: MemberId, message: SizedRpcMessage) => void;
@@ -23,6 +25,8 @@ const SHUTDOWN_REPORT_ID = 0;
 
 /** Reads the live actors of any member. It needs no leader, and does not enable tracing. */
 export class MemberActorReader {
+  /** Returns the reason that /readyz reports. The node machine itself stores only that of a failure. */
+  readUnreadyReason: () => string | null = () => null;
   readonly #options: MemberActorReaderOptions;
   readonly #pending: PendingRequests<readonly ActorSnapshot[]>;
   /** When each member last requested this node's actors. */
@@ -78,18 +82,25 @@ export class MemberActorReader {
   }
 
   #readLocal(attemptKey: string | null): readonly ActorSnapshot[] {
-    const { core, registry, attemptStateOf, rateLimitOf } = this.#options;
+    const { core, registry, attemptStateOf, attemptTimingOf, rateLimitOf } = this.#options;
     if (attemptKey !== null) {
       const limit = rateLimitOf(attemptKey);
       const state = limit === null ? attemptStateOf(attemptKey) : 'waiting';
-      const context = limit === null ? {} : { rate_limit: limit };
+      const timing = attemptTimingOf(attemptKey);
+      const context = {
+        ...(limit !== null && { rate_limit: limit }),
+        ...(timing && { running_ms: timing.runningMs, timeout_ms: timing.timeoutMs, extensible: timing.isExtensible }),
+      };
       return state === null ? [] : [{ machine: 'attempt', state, isActive: true, context, transitions: [] }];
     }
     const { value: state, context } = core.role;
+    const reason = this.readUnreadyReason()?.slice(0, ACTOR_CONTEXT_CHARS_MAX) ?? null;
     // The transitions of the role machine are in the trace history.
     return [
       { machine: 'raft-role', state, isActive: true, context: { ...context }, transitions: [] },
-      ...registry.actors,
+      ...registry.actors.map((actor) =>
+        actor.machine === 'node' ? { ...actor, context: { reason: actor.context.reason ?? reason } } : actor,
+      ),
     ];
   }
 }

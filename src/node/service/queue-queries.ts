@@ -43,7 +43,7 @@ export class QueueQueries {
   }
 
   async statusOf(subjects: readonly (TaskSummary | Execution)[]): Promise<readonly (QueuedStatus | null)[]> {
-    const { clock, projection } = this.#options;
+    const { clock, projection, leadership } = this.#options;
     const nowMs = clock.nowMs();
     const due = subjects.filter((subject) => (dueSinceMs(subject) ?? Number.POSITIVE_INFINITY) <= nowMs);
     const runs = due.map((subject) => ({ taskId: subject.taskId, run: 'run' in subject ? subject.run : 0 }));
@@ -51,6 +51,7 @@ export class QueueQueries {
       runs.slice(index * RUNS_PER_QUERY_MAX, (index + 1) * RUNS_PER_QUERY_MAX),
     );
     const results = await Promise.all(batches.map((batch) => this.#query({ runs: batch })));
+    const fallbackReason = leadership.leader === null ? 'no_leader' : null;
     const statuses = new Map<TaskSummary | Execution, QueuedStatus>();
     for (const [index, subject] of due.entries()) {
       const cause = results[Math.floor(index / RUNS_PER_QUERY_MAX)]?.causes[index % RUNS_PER_QUERY_MAX] ?? null;
@@ -59,7 +60,7 @@ export class QueueQueries {
       // The run is overdue and has no claim, so it is queued even if the leader cannot say why.
       else if (!('run' in subject && subject.state !== 'waiting') && nowMs - sinceMs >= RECORDED_WAIT_MIN_MS) {
         const task = 'run' in subject ? await projection.readTaskSummary(subject.taskId) : undefined;
-        statuses.set(subject, { reason: task?.state === 'paused' ? 'paused' : null, name: null, sinceMs });
+        statuses.set(subject, { reason: task?.state === 'paused' ? 'paused' : fallbackReason, name: null, sinceMs });
       }
     }
     return subjects.map((subject) => statuses.get(subject) ?? null);

@@ -32,6 +32,14 @@ test('a node reads the actors of another member without tracing, and reports a d
     assert.equal(await readStates(leader, follower), 'unreachable');
   }));
 
+test('the node machine has the reason why the node is not ready', () =>
+  withCluster(async (cluster) => {
+    const { node, nodeId } = followerOf(cluster);
+    await node.stop();
+    const { actors } = await node.view('actors', { nodeId, attemptKey: null });
+    assert.deepEqual(actors?.find(({ machine }) => machine === 'node')?.context, { reason: 'stopped' });
+  }));
+
 test('a node reports its own shutdown', () =>
   withCluster(async (cluster) => {
     const follower = followerOf(cluster);

@@ -70,6 +70,7 @@ export function createSender(options: SenderOptions): Sender & { readonly counts
       attempts.enqueue(item);
     },
     stateOf: (key) => accepted.get(key)?.attempt?.state ?? null,
+    timingOf: (key) => accepted.get(key)?.attempt?.timing ?? null,
     connect(text, done) {
       const url = parseUrl(text);
       if (!url.ok || closed !== null) queueMicrotask(() => done(false));

@@ -27,7 +27,7 @@ const actorSchema = Type.Object({
   context: Type.Unsafe<ActorContext>({
     type: 'object',
     description:
-      'The context of the actor. For an `attempt`, `rate_limit` names the limit that delays it on its sender.',
+      'The context of the actor. For an `attempt`, `rate_limit` names the limit that delays it on its sender. In flight, it has `running_ms`, `timeout_ms` and `extensible`.',
   }),
   transitions: Type.Array(transitionSchema, {
     description: 'The newest transitions, oldest first. Empty for `raft-role` and `attempt`, which are in the trace.',

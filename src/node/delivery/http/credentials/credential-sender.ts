@@ -198,6 +198,7 @@ export function wrapSender(
     connect: (url, done) => sender.connect(url, done),
     connectEarly: (origin, count, dueInMs) => sender.connectEarly?.(origin, count, dueInMs),
     stateOf: (key) => sender.stateOf?.(key) ?? null,
+    timingOf: (key) => sender.timingOf?.(key) ?? null,
     get inFlight() {
       return sender.inFlight + waitingForToken.size;
     },
