@@ -1,4 +1,5 @@
 import { render } from 'preact';
+import { ClusterStatusMonitor, ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
 import { RoleProvider } from './components/permission.tsx';
 import { DebuggerPage } from './debugger/debugger-page.tsx';
 import { Inspector } from './debugger/inspector/inspector.tsx';
@@ -13,7 +14,13 @@ if (root !== null)
       <DebuggerPage page={page} />
     ) : (
       <RoleProvider page={page}>
-        <DebuggerPage page={page} inspector={<Inspector page={page} />} />
+        <ClusterStatusProvider>
+          <DebuggerPage
+            page={page}
+            banner={<ClusterStatusMonitor page={page} />}
+            inspector={<Inspector page={page} />}
+          />
+        </ClusterStatusProvider>
         <GlobalSearch page={page} />
       </RoleProvider>
     ),

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { runUrl } from '../../src/ui/route.ts';
 import { createTask, readJson, sendJson } from '../harness/client.ts';
 import { type NatsCluster, openNatsCluster } from '../harness/nats-cluster.ts';
 import { startNodeProcess } from '../harness/node-process.ts';
@@ -12,6 +13,7 @@ import { reservePort } from '../harness/ports.ts';
 import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
+import { startHttpTarget } from '../node/delivery/http/test-servers.ts';
 import { assertAccessible } from '../ui/accessibility.ts';
 import { openBrowser, openPage } from '../ui/browser.ts';
 
@@ -250,5 +252,52 @@ test('a namespace token inspects only its own tasks and targets, and a lost node
   await node.kill('SIGKILL');
   await statusOf(page, /^no data/).waitFor();
   assert.equal(await page.locator('[data-highlighted="true"]').count(), 0);
+  assert.deepEqual(pageErrors, []);
+});
+
+test('the inspector explains a hanging attempt, a stopped run and an outage of NATS', async (t) => {
+  const browser = await openBrowser();
+  t.after(() => browser.close());
+  const target = await startHttpTarget(t, () => {});
+  const cluster = await openNatsCluster(MEMBERS);
+  t.after(() => cluster.close());
+  const { url } = cluster.node('n2');
+  const { page, pageErrors } = await openPage(t, browser, `${url}/debug`);
+  const callback = { url: target.url };
+  for (const [fields, timing] of [
+    [{ name: 'Automatic' }, /Running for \d+ s\. Timeout: 9 min 50 s, extensible\./],
+    [{ name: 'Explicit', timeout: '5m' }, /Running for \d+ s\. Timeout: 5 min\./],
+  ] as const) {
+    const { taskId } = await createTask(url, { schedule: DISTANT_CRON, callback, ...fields });
+    await sendJson('POST', `${url}/v1/tasks/${taskId}/run`);
+    for (const path of [runUrl(taskId, 1), `debug#actor=task:${taskId}`, `debug#actor=run:${taskId}/1`]) {
+      await page.goto(`${url}/${path}`);
+      await page.getByText(timing).waitFor();
+    }
+    await sendJson('POST', `${url}/v1/tasks/${taskId}/executions/1/cancel`);
+    await statusOf(page, /Run 1 was stopped by \S/).waitFor();
+  }
+
+  await createTask(url, { name: 'Overdue', schedule: '@every 5s', callback });
+  await listed(page, 'Tasks', /^Overdue/).click();
+  // The next run leaves no room for an extension.
+  await statusOf(page, /Timeout: 30 s\./).waitFor();
+  await cluster.nats.kill('SIGKILL');
+  await page
+    .getByRole('alert')
+    .filter({ hasText: /No quorum.*n2 reports: .*NATS/ })
+    .waitFor();
+  await page.reload();
+  await statusOf(page, /queued because there is no leader\. n2 reports: .*NATS/).waitFor();
+  for (const [name, row] of Object.entries({ Tasks: /^Overdue/, Runs: /^Explicit #1/, Targets: /^127/ })) {
+    await listed(page, name, row).waitFor();
+    await page.getByRole('region', { name, exact: true }).getByText('Last known state').waitFor();
+  }
+  assert.equal(await page.getByRole('link', { name: 'Cluster page' }).getAttribute('href'), './#/cluster');
+  await assertAccessible(page, 'without a leader');
+  await page.goto(`${url}/debug#actor=node:n2&machine=node`);
+  await page.getByRole('region', { name: 'Context' }).getByText(/NATS/).waitFor();
+  await page.setViewportSize({ width: 390, height: 844 });
+  assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
   assert.deepEqual(pageErrors, []);
 });

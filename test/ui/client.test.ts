@@ -91,6 +91,7 @@ describe('the dashboard API client', () => {
     const { client, requests } = clientOf(() => (requests.at(-1)?.url.endsWith('stale') ? json(200, 7) : leaderless()));
     assert.deepEqual(await client.get('v1/tasks', { limit: 5 }), { ok: true, value: 7, isStale: true });
     assert.equal(requests[1]?.url, 'http://node.example/scheduler/v1/tasks?limit=5&consistency=stale');
+    assert.deepEqual(await client.get('v1/executions'), { ok: true, value: 7, isStale: true });
     const only = clientOf(leaderless);
     const result = await only.client.get('v1/targets');
     assert.equal(result.ok ? '' : result.problem.title, 'No leader');

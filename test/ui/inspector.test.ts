@@ -124,3 +124,13 @@ test('links select their actor, and malformed links are rejected', () => {
   for (const text of ['', 'task:../x', 'run:12', 'run:12/3/4', 'target:nothing', 'limit:a'])
     assert.equal(parseActorLink(`#actor=${text}`).actor, 'invalid', text);
 });
+
+test('a stopped run names who stopped it, also at its last event', () => {
+  const open = createRun(null);
+  const { why, events } = buildExecutionView(
+    { ...open, state: 'cancelled', ended_at: open.created_at, cancelled_by: 'ana' },
+    TASK,
+  );
+  assert.equal(why?.text, 'Run 1 was stopped by ana.');
+  assert.deepEqual(events.at(-1)?.why, why);
+});

@@ -53,7 +53,8 @@ const REQUEST_TIMEOUT_MS = 20_000;
 const NO_LEADER_CACHE_MS = 2_000;
 
 /** The paths that a node can serve without a leader when the request has `consistency=stale`. */
-const STALE_READ_PATHS = /^v1\/(?:namespaces\/[^/]+\/)?(?:tasks|running|dead-letters|missed|schedule\/forecast)\b/;
+const STALE_READ_PATHS =
+  /^v1\/(?:namespaces\/[^/]+\/)?(?:tasks|executions|running|dead-letters|missed|schedule\/forecast)\b/;
 
 export function createApiClient({ base, token, onUnauthorized, fetch = globalThis.fetch }: ClientOptions): ApiClient {
   /**

@@ -6,6 +6,7 @@ import { useFetch } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
 import {
   ClusterStatusContext,
+  describeUnreadyNode,
   findLastActivityMs,
   hasLostQuorum,
   isLeaderless,
@@ -84,18 +85,23 @@ function NoLeaderAlert({ page, status }: { readonly page: PageContext; readonly 
   const when =
     lastKnownAtMs === null ? 'from when it last had a leader' : `as of ${formatStartTime(lastKnownAtMs, nowMs)}`;
   const staleness = <span>{`Showing the state of ${nodeId} ${when}.`}</span>;
+  // The cluster page has its own alert for the reason.
+  const isClusterPage = location.hash === CLUSTER_PAGE;
+  const reason = isClusterPage || cluster.reason === null ? null : <p class="strong">{describeUnreadyNode(cluster)}</p>;
   if (!hasLostQuorum(status))
     return (
       <Alert kind="warn" title={NO_LEADER_TITLE}>
+        {reason}
         {staleness}
       </Alert>
     );
   const voters = cluster.members.filter(({ kind }) => kind === 'voter').length;
   return (
     <Alert kind="bad" title={NO_QUORUM_TITLE}>
+      {reason}
       No task runs and nothing can be changed until {Math.floor(voters / 2) + 1} of the {voters} voters can reach each
       other. If only {nodeId} is partitioned, the other nodes continue without it. {staleness}{' '}
-      {location.hash === CLUSTER_PAGE ? null : <a href={CLUSTER_PAGE}>Cluster page</a>}
+      {isClusterPage ? null : <a href={`./${CLUSTER_PAGE}`}>Cluster page</a>}
     </Alert>
   );
 }

@@ -55,6 +55,7 @@ function OtherNodeLinks() {
   const status = useLastKnownStatus();
   if (status === null) return null;
   const { nodeId, respondedAtMs, others } = status;
+  const pageName = location.pathname.split('/').at(-1);
   return (
     <>
       Showing the last response from {nodeId} at {formatStartTime(respondedAtMs, Date.now())}.
@@ -62,7 +63,7 @@ function OtherNodeLinks() {
       {others.map((other, at) => (
         <>
           {at === 0 ? '' : ', '}
-          <a key={other.nodeId} href={`${other.url}/${location.hash}`} rel="noreferrer">
+          <a key={other.nodeId} href={`${other.url}/${pageName}${location.hash}`} rel="noreferrer">
             {other.nodeId}
           </a>
         </>

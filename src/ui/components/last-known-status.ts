@@ -40,6 +40,11 @@ export const NO_QUORUM_AFTER_MS = 4_000;
 export const hasLostQuorum = ({ leaderlessSinceMs, respondedAtMs }: LastKnownStatus): boolean =>
   leaderlessSinceMs !== null && respondedAtMs - leaderlessSinceMs >= NO_QUORUM_AFTER_MS;
 
+export function describeUnreadyNode({ node_id, reason }: ClusterResponse): string | null {
+  if (reason === null) return null;
+  return `${node_id} reports: ${reason.replace(/^waiting for a leader: /, '')}.`;
+}
+
 export function nextLastKnownStatus(
   before: LastKnownStatus | null,
   cluster: ClusterResponse,
@@ -72,7 +77,7 @@ export function findLastActivityMs({ since, buckets }: StatisticsResponse): numb
 
 /**
  * Provides the last known cluster status. The value is null before the first response, if the token may not read the
- * cluster status, and on the debugger page.
+ * cluster status, and in the sandbox and standalone files.
  */
 export const ClusterStatusContext = createContext<LastKnownStatus | null>(null);
 export const useLastKnownStatus = (): LastKnownStatus | null => useContext(ClusterStatusContext);

@@ -49,9 +49,10 @@ interface DebuggerPageProps {
   readonly page: PageContext;
   /** The actors of the cluster. A standalone file has no cluster to inspect. */
   readonly inspector?: ComponentChildren;
+  readonly banner?: ComponentChildren;
 }
 
-export function DebuggerPage({ page, inspector }: DebuggerPageProps) {
+export function DebuggerPage({ page, inspector, banner }: DebuggerPageProps) {
   const hash = useHash();
   const showsTrace = inspector === undefined || hash === TRACE_HASH || parseReplayLink(hash) !== null;
   const debug = useDebugger();
@@ -74,6 +75,7 @@ export function DebuggerPage({ page, inspector }: DebuggerPageProps) {
   }, [isLive, debug, page]);
   return (
     <PageLayout page={page} section="debugger">
+      {banner}
       <div class="debugger">
         <div class="debugger-head">
           <h1>Debugger</h1>

@@ -29,6 +29,7 @@ import { DiagnosisAlert } from './diagnosis-alert.tsx';
 import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from './executions.tsx';
 import { getJobPayload, JobHeartbeats, JsonPanel, PriorityAndGroup } from './job-panels.tsx';
 import { MailFacts } from './mail-facts.tsx';
+import { describeOpenAttempt, useSender } from './open-attempt.ts';
 import { describeRunStart } from './run-delays.ts';
 import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
@@ -70,6 +71,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   }, [isActive, fetchedRun.reload]);
   const isSchedulingPaused = useSchedulingPaused(page);
   const nowMs = useNow();
+  const sender = useSender(client, fetchedRun.value);
   const name = task.value === null ? `task ${taskId}` : formatTaskLabel(task.value);
   useTitle(`Run ${run} of ${isolateBidi(name)}`);
   const problem = fetchedRun.problem ?? task.problem;
@@ -89,6 +91,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   }
   const execution = fetchedRun.value;
   const { state, attempts } = execution;
+  const timing = describeOpenAttempt(execution, task.value, sender, nowMs);
   const isOpen = execution.ended_at === null;
   const isPaused = task.value.state === 'paused';
   const isJob = destinationOf({ callback: execution.sent ?? task.value.callback }).kind === 'worker';
@@ -130,6 +133,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
             ) : (
               <AttemptList attempts={attempts} isJob={isJob} />
             )}
+            {timing === null ? null : <p class="small">{timing}</p>}
             {state === 'waiting' && isPaused ? <p>The run is waiting because the task is paused.</p> : null}
             <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} isJob={isJob} />
           </Panel>

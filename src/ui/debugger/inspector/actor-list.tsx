@@ -5,6 +5,7 @@ import type { RequestProblem } from '../../api/problem.ts';
 import type { Execution, ResponseOf, Task, TaskListWithRuns } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
 import { useDebounced } from '../../components/debounced-filter.ts';
+import { isLeaderless, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { escapeBidiOverrides } from '../../components/names.ts';
 import { useNamespacedPath } from '../../components/namespace.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../../live/live-events.ts';
@@ -59,9 +60,15 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
   ]);
   const { value: targetList } = targets;
   const targetRows = [...targetNames].flatMap((id) =>
-    targetList === null
+    targetList === null && targets.problem?.code !== 'no_leader'
       ? []
-      : [{ id, label: id.replace(/^https?:\/\//, ''), state: findTargetState(id, targetList) ?? 'no data' }],
+      : [
+          {
+            id,
+            label: id.replace(/^https?:\/\//, ''),
+            state: (targetList && findTargetState(id, targetList)) ?? 'no data',
+          },
+        ],
   );
   const urgent = useUrgentRows(page.client, text === '');
   const tasks = text === '' ? mergeRows(urgent.tasks, found.tasks.map(toTaskRow)) : found.tasks.map(toTaskRow);
@@ -181,12 +188,14 @@ interface ActorGroupProps {
 function ActorGroup(props: ActorGroupProps) {
   const { kind, title, icon: Icon, rows, selected } = props;
   const note = describeGroup(props);
+  const isStale = isLeaderless(useLastKnownStatus()) && kind !== 'node';
   return (
     <section aria-label={title}>
       <h2>
         <Icon size={14} aria-hidden="true" />
         {title}
       </h2>
+      {isStale ? <p class="quiet small">Last known state</p> : null}
       <ul>
         {rows.map(({ id, label, detail, suffix, state }) => (
           <li key={id}>

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { Badge } from '../../components/badge.tsx';
+import { isLeaderless, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { escapeBidiOverrides } from '../../components/names.ts';
 import { describeState, Statechart } from '../statechart/statechart.tsx';
 import { replaceHash, useHash } from '../use-hash.ts';
@@ -25,6 +26,7 @@ interface ActorPanelProps {
 /** An actor of the cluster. The URL fragment selects one of its machines, and an event with `at` and `offset`. */
 export function ActorPanel({ actor, title, views, machine, isOutdated, children }: ActorPanelProps) {
   const fields = new URLSearchParams(useHash().slice(1));
+  const isStale = isLeaderless(useLastKnownStatus()) && actor.kind !== 'node';
   const view = views.find((one) => one.machine === machine) ?? views[0];
   if (view === undefined) return null;
   const hasSelection = fields.has('at') || fields.has('offset');
@@ -40,7 +42,7 @@ export function ActorPanel({ actor, title, views, machine, isOutdated, children 
     <MachinePanels view={view} index={index} select={select}>
       <div class="panel-head">
         <h2>{title}</h2>
-        {isOutdated ? <Badge tone="warn">last known state</Badge> : null}
+        {isOutdated || isStale ? <Badge tone="warn">last known state</Badge> : null}
         {hasSelection && index === null ? <Badge tone="warn">selected event not found</Badge> : null}
         {views.length === 1 ? null : (
           <nav class="actor-machines" aria-label="Machines">
@@ -88,6 +90,7 @@ export function MachinePanels({ children, ...props }: MachinePanelsProps) {
             {formatStatus({ status })}
           </strong>{' '}
           {escapeBidiOverrides(why?.text ?? description)}{' '}
+          {index === null && view.liveNote ? <span aria-live="off">{view.liveNote} </span> : null}
           {why?.links.map(({ label, href }) => (
             <a key={href} href={href}>
               {escapeBidiOverrides(label)}

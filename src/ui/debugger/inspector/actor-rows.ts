@@ -3,6 +3,7 @@ import type { ApiClient } from '../../api/client.ts';
 import type { Execution, HealthReport, NamedTask, RecentRun, ResponseOf, Task } from '../../api/responses.ts';
 import { useFetch } from '../../api/use-fetch.ts';
 import { formatState } from '../../components/badge.tsx';
+import { isLeaderless, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { formatTaskLabel } from '../../components/names.ts';
 import { useNamespacedPath, useSelectedNamespace } from '../../components/namespace.tsx';
 
@@ -95,10 +96,11 @@ export function mergeRows(urgent: readonly ActorRow[], others: readonly ActorRow
 /** Reads the tasks and runs that are behind the open incidents, or are running. */
 export function useUrgentRows(client: ApiClient, isEnabled: boolean) {
   const namespace = useSelectedNamespace();
+  const isStale = isLeaderless(useLastKnownStatus());
   const { value: health } = useFetch<HealthReport>(
     client,
     isEnabled ? 'v1/health' : null,
-    { namespace },
+    { namespace, ...(isStale && { consistency: 'stale' }) },
     LIST_REFRESH_MS,
   );
   const runsPath = useNamespacedPath('v1/executions');

@@ -9,6 +9,8 @@ export interface ActorView {
     | { readonly kind: 'no actor' | 'unreachable' | 'no data'; readonly explanation: string };
   /** Why the actor is in its current state, and what it waits for. */
   readonly why?: Explanation;
+  /** Continues `why` with text that may change every second, and so is not announced by screen readers. */
+  readonly liveNote?: string | null;
   /** Oldest first. */
   readonly events: readonly ActorEvent[];
   /** Describes what `events` omits. */

@@ -4,11 +4,13 @@ import type { RequestProblem } from '../../api/problem.ts';
 import type { Execution, Override, ResponseOf, Target, Task, TraceResponse } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
 import { ProblemAlert } from '../../components/alert.tsx';
+import { describeUnreadyNode, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { EmptyState, SkeletonLines } from '../../components/placeholders.tsx';
 import { TaskName } from '../../components/task-name.tsx';
 import { useReloadOnEvent } from '../../live/live-events.ts';
 import type { PageContext } from '../../page.ts';
 import { runUrl, targetUrl } from '../../route.ts';
+import { describeOpenAttempt, type Sender, useSender } from '../../tasks/open-attempt.ts';
 import type { ActorLink, ActorRef } from './actor-link.ts';
 import { ActorPanel } from './actor-panel.tsx';
 import type { ActorEvent } from './actor-view.ts';
@@ -29,7 +31,6 @@ import { buildAttemptView, buildExecutionView, buildTaskView, findAttemptTarget 
 /** Stored actors reload on their events. Polling covers a broken event stream, and a run's wait reason. */
 const FALLBACK_INTERVAL_MS = 3_000;
 const RELOAD_THROTTLE_MS = 250;
-const ATTEMPT_INTERVAL_MS = 500;
 const NODE_HISTORY_INTERVAL_MS = 15_000;
 const LISTED_RUNS_MAX = 10;
 const EVENTS_MAX = 50;
@@ -91,7 +92,8 @@ type MachineTrace = Override<TraceResponse, { items: readonly (StepRecord | Tran
 
 /** Reads a node's events from the trace history, again whenever one of its actors changes. */
 function useNodeHistory({ client }: PageContext, nodeId: string, member: MemberActors | null, selected: string | null) {
-  const version = JSON.stringify(member?.actors);
+  // A reason can contain a counter, which changes without an event.
+  const version = JSON.stringify(member?.actors, (name, value) => (name === 'reason' ? undefined : value));
   const useRecords = (machine: string | null) => {
     const path = member === null || machine === null ? null : 'v1/debug/trace';
     const query = { from: new Date(0).toISOString(), machine: machine ?? '' };
@@ -117,13 +119,16 @@ function useNodeHistory({ client }: PageContext, nodeId: string, member: MemberA
   return { history, isLoaded, note: problem == null ? note : `The events cannot be loaded. ${problem.detail}` };
 }
 
-/** Polls the member that has the run's open attempt. Returns null if there is none, or until it has reported. */
-function useSender({ client }: PageContext, run: Execution | null | undefined): MemberActors | null {
-  const attempt = run?.attempts.at(-1);
-  const path = run != null && attempt?.result === 'open' ? `v1/debug/actors/${run.task_id}/${run.run}` : null;
-  const { value, problem, current } = useFetch<MemberActorsResponse>(client, path, {}, ATTEMPT_INTERVAL_MS);
-  if (path === null || !current || problem !== null) return null;
-  return value?.items.find(({ node_id }) => node_id === attempt?.node_id) ?? null;
+/** Says why a queued task or run has no leader, or else how long the open attempt has run. */
+function useLiveNote(
+  task: Task | null,
+  run: Execution | null,
+  sender: Sender | null,
+  queued: Task['queued'] | undefined,
+): string | null {
+  const status = useLastKnownStatus();
+  if (queued?.reason === 'no_leader') return status && describeUnreadyNode(status.cluster);
+  return queued == null && task !== null && run !== null ? describeOpenAttempt(run, task, sender, Date.now()) : null;
 }
 
 export function TaskActor({ page, actor, link }: ActorProps) {
@@ -137,7 +142,9 @@ export function TaskActor({ page, actor, link }: ActorProps) {
     FALLBACK_INTERVAL_MS,
   );
   useReloadOnTaskEvent(page, actor.id, [task, records, runs]);
-  const sender = useSender(page, task.value?.limit == null ? null : findOpenRun(runs.value?.items ?? []));
+  const openRun = findOpenRun(runs.value?.items ?? []) ?? null;
+  const sender = useSender(page.client, openRun);
+  const note = useLiveNote(task.value, openRun, sender, task.value?.queued ?? openRun?.queued);
   if (task.problem?.status === 404) return <ActorPlaceholder missing="This task does not exist, or has been removed" />;
   if (task.value === null || [records, runs].some(isLoading)) return <ActorPlaceholder problem={task.problem} />;
   const view = buildTaskView(task.value, records.value?.items ?? [], runs.value?.items ?? [], sender);
@@ -145,7 +152,7 @@ export function TaskActor({ page, actor, link }: ActorProps) {
     <ActorPanel
       actor={actor}
       title={<TaskName task={task.value} />}
-      views={[view]}
+      views={[{ ...view, liveNote: task.value.state === 'scheduled' ? note : null }]}
       machine={link.machine}
       isOutdated={task.problem !== null}
     >
@@ -158,16 +165,20 @@ export function RunActor({ page, actor, link }: ActorProps<Extract<ActorRef, { k
   const path = `v1/tasks/${actor.taskId}`;
   const task = useFetch<Task>(page.client, path, {}, 10 * FALLBACK_INTERVAL_MS);
   const run = useFetch<Execution>(page.client, `${path}/executions/${actor.run}`, {}, FALLBACK_INTERVAL_MS);
-  useReloadOnTaskEvent(page, actor.taskId, [run]);
+  useReloadOnTaskEvent(page, actor.taskId, [task, run]);
   const attempts = run.value?.attempts ?? [];
   const attempt = link.attempt === null ? attempts.at(-1) : attempts.find(({ number }) => number === link.attempt);
-  const sender = useSender(page, run.value);
+  const sender = useSender(page.client, run.value);
+  const liveNote = useLiveNote(task.value, run.value, sender, run.value?.queued);
   if (run.problem?.status === 404)
     return <ActorPlaceholder missing="This run does not exist, or is no longer retained" />;
   if (run.value === null || task.value === null) return <ActorPlaceholder problem={run.problem ?? task.problem} />;
   const views = [
-    buildExecutionView(run.value, task.value, sender),
-    buildAttemptView(attempt, sender, findAttemptTarget(task.value, run.value, attempt)),
+    { ...buildExecutionView(run.value, task.value, sender), liveNote },
+    {
+      ...buildAttemptView(attempt, sender, findAttemptTarget(task.value, run.value, attempt)),
+      liveNote: attempt?.result === 'open' ? liveNote : null,
+    },
   ];
   const title = (
     <>

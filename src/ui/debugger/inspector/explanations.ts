@@ -47,10 +47,8 @@ export const describeBlocker = (cause: WaitCause): string => describeWaitCause(c
 /** Prefers the due time, because a leader change resets `queued.since`. */
 function explainQueued(subject: string, queued: NonNullable<Task['queued']>, dueAt: string | null): Explanation {
   const since = formatTime(dueAt !== null && dueAt < queued.since ? dueAt : queued.since);
-  return explain(
-    `${subject} has been due since ${since}, and is queued ${describeBlocker(queued)}.`,
-    linkToBlocker(queued),
-  );
+  const cause = queued.reason === 'no_leader' ? 'because there is no leader' : describeBlocker(queued);
+  return explain(`${subject} has been due since ${since}, and is queued ${cause}.`, linkToBlocker(queued));
 }
 
 /** Returns the run that explains the state of its task. */
@@ -151,6 +149,7 @@ export function explainRun(
       return explain(`${subject} may have been sent, and at-most-once delivery forbids a retry${outcome}.`, links);
     case 'skipped':
     case 'cancelled':
+      if (run.cancelled_by !== undefined) return explain(`${subject} was stopped by ${run.cancelled_by}.`);
       return explain(`${subject} was ${run.state} before it finished; the run does not record the cause.`, [
         { label: 'Task history', href: formatActorLink({ kind: 'task', id: run.task_id }) },
       ]);

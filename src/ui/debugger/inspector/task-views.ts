@@ -147,7 +147,10 @@ export function buildExecutionView(run: Execution, task: Task, sender: MemberAct
       ...transition,
       payload: deriveRunPayload(run, step, attempt),
       context: [...(contexts[index] ?? []), ...identity],
-      why: explainTransition(step, attempt, calledTarget),
+      why:
+        step.to === 'cancelled' && run.cancelled_by !== undefined
+          ? explainRun(run, task, target, null)
+          : explainTransition(step, attempt, calledTarget),
     };
     if (attempt === undefined) return event;
     const result = step.event === 'AWAIT' ? null : describeAttemptResult(attempt, calledTarget);
