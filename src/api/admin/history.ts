@@ -166,7 +166,13 @@ export function describeClusterRecord(record: ClusterRecord): HistoryDescription
 function withDowntime(cause: string | null, record: ClusterRecord): string | null {
   const downtime = downtimeOf(record);
   if (downtime === null) return cause;
-  return [cause, describeLength(downtime), ...describeAbsences(downtime)].filter(Boolean).join('. ');
+  const { fromMs, untilMs, absences } = downtime;
+  const hasLostContact = record.type === 'leader' && record.cause === 'silent';
+  // Up to 0.7.0, a winner counted from the last message that it had read, which after a stall may be an old one.
+  if (hasLostContact && untilMs - fromMs < 1_000 && absences.length === 0) return cause;
+  // The previous leader may have been healthy.
+  const wasWinnerAbsent = hasLostContact && absences.some(({ nodeId }) => nodeId === record.nodeId);
+  return [wasWinnerAbsent ? null : cause, describeLength(downtime), ...describeAbsences(downtime)].filter(Boolean).join('. ');
 }
 
 function describeLeadershipCause({
