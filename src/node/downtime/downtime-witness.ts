@@ -7,7 +7,7 @@ import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import type { ClusterClock } from '../replication/cluster-clock.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { LeaderMarks } from './leader-marks.ts';
-import { isLastPresence, PRESENCE_SAVE_INTERVAL_MS, type PresenceStore } from './presence.ts';
+import { isLastPresence, PRESENCE_SAVE_INTERVAL_MS, type Presence, type PresenceStore } from './presence.ts';
 
 interface DowntimeWitnessOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'leadership' | 'transport'> {
   readonly clock: ClusterClock;
@@ -42,11 +42,16 @@ export class DowntimeWitness {
     this.marks = new LeaderMarks(options, saved?.mark ?? null);
     this.#options = options;
     this.#observedAtMs = clock.monotonicMs();
+    if (saved !== null) this.#restore(saved);
     this.#nextSaveAtMs = this.#observedAtMs + SAVE_DELAY_MS;
-    if (saved === null) return;
-    const offsetMs = this.#observedAtMs - clock.ownMs();
+  }
+
+  #restore(saved: Presence): void {
+    const offsetMs = this.#observedAtMs - this.#options.clock.ownMs();
     for (const absence of saved.absences) this.#keep(shift(absence, offsetMs));
     this.#keep(this.#createAbsence(saved.isStopped ? 'stopped' : 'crashed', saved.atMs + offsetMs));
+    // Otherwise a crash during this start would pass for a part of the clean shutdown.
+    if (saved.isStopped) this.#save(false);
   }
 
   afterTurn(): void {

@@ -3,7 +3,7 @@ import { isRecentlyActive } from '../../raft/progress.ts';
 import { isQuorum } from '../../raft/quorum.ts';
 import { extractNodeId, type MemberId } from '../../raft/types.ts';
 import type { AbsenceReport } from '../../tasks/cluster/cluster-history.ts';
-import { downtimeOf, isUpperBound, selectExplanations } from '../../tasks/cluster/downtime.ts';
+import { isUpperBound, selectExplanations } from '../../tasks/cluster/downtime.ts';
 import { NOTIFY_AFTER_MS } from '../../tasks/cluster/problems.ts';
 import type { LeaderElected, TaskEvent } from '../../tasks/evolve/event.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
@@ -87,8 +87,10 @@ export class DowntimeRecorder {
     const { witness, core, meta, clock } = this.#options;
     const mark = witness.marks.adoptNewest();
     if (mark === null) return Math.round(core.leading?.predecessor.silentMs ?? 0);
-    // A leader may have failed between its record and its next heartbeat.
-    const recorded = meta().history?.findLast((record) => record.type === 'leader' || downtimeOf(record) !== null);
+    // A leader may have failed between its record of an election or a stall, and its next heartbeat or save.
+    const recorded = meta().history?.findLast(
+      (record) => record.type === 'leader' || (record.type === 'member' && record.change === 'answers'),
+    );
     const nowMs = clock.nowMs();
     const recordedMs = recorded !== undefined && recorded.atMs <= nowMs ? recorded.atMs : 0;
     return Math.max(0, nowMs - Math.max(mark.throughMs, recordedMs));
