@@ -5,7 +5,16 @@
  */
 
 /** The modes of `npm run sim`, the randomized tests in test/node/scheduler, and `npm run faults`. */
-export type Harness = 'raft' | 'nodes' | 'polling' | 'backlogs' | 'edits' | 'owners' | 'scheduler' | 'faults';
+export type Harness =
+  | 'raft'
+  | 'nodes'
+  | 'polling'
+  | 'backlogs'
+  | 'downtime'
+  | 'edits'
+  | 'owners'
+  | 'scheduler'
+  | 'faults';
 
 interface Exemption {
   /** The first cell of its row in docs/known-issues.md or docs/guarantees.md. */

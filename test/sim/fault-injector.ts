@@ -18,10 +18,15 @@ const ROLLBACK_PARTS = {
   'directory-goes-back': 'directory',
 } as const;
 
+interface InjectedWorld extends FaultyWorld {
+  /** Only whole nodes have a transport that reports its state. Returns a function that ends the report. */
+  reportDisconnection?(host: AnyHost): () => void;
+}
+
 /** Injects the planned faults, except those that would make recovery impossible. */
 export class FaultInjector {
   readonly injectedByKind = new Map<FaultKind, number>();
-  readonly #world: FaultyWorld;
+  readonly #world: InjectedWorld;
   readonly #exemptions: ExemptionCounter;
   readonly #baseline: NetworkConditions;
   /** True once the cluster is being healed. From then on, no fault starts or ends. */
@@ -30,7 +35,12 @@ export class FaultInjector {
   /** The indexes of the faults that were injected. */
   readonly injected: number[] = [];
 
-  constructor(world: FaultyWorld, exemptions: ExemptionCounter, planned: readonly Fault[], enabled: readonly number[]) {
+  constructor(
+    world: InjectedWorld,
+    exemptions: ExemptionCounter,
+    planned: readonly Fault[],
+    enabled: readonly number[],
+  ) {
     this.#world = world;
     this.#exemptions = exemptions;
     this.#baseline = world.network.conditions;
@@ -62,7 +72,7 @@ export class FaultInjector {
   }
 
   #inject(fault: Fault): boolean {
-    const { network, hosts } = this.#world;
+    const { network } = this.#world;
     switch (fault.kind) {
       case 'cut-link':
         return this.#cut([[fault.from, fault.to]], fault.forMs);
@@ -72,11 +82,7 @@ export class FaultInjector {
           fault.forMs,
         );
       case 'broker-death':
-        for (const host of hosts) this.#simulateReconnect(host);
-        return this.#cut(
-          this.#links(() => true),
-          fault.forMs,
-        );
+        return this.#killBroker(fault.forMs);
       case 'storm': {
         const { delayMaxMs, loss, duplication } = fault;
         network.conditions = { delayMinMs: this.#baseline.delayMinMs, delayMaxMs, loss, duplication };
@@ -251,6 +257,18 @@ export class FaultInjector {
     if (host.process === null) return false;
     this.#world.stop(host, surviving);
     this.#after(forMs, () => this.#world.start(host));
+    return true;
+  }
+
+  #killBroker(forMs: number): boolean {
+    const { hosts } = this.#world;
+    for (const host of hosts) this.#simulateReconnect(host);
+    const reconnects = hosts.flatMap((host) => this.#world.reportDisconnection?.(host) ?? []);
+    const partition = this.#cutOff(this.#numbers);
+    this.#after(forMs, () => {
+      partition.open();
+      for (const reconnect of reconnects) reconnect();
+    });
     return true;
   }
 

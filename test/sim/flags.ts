@@ -19,6 +19,8 @@ export interface SimFlags {
   readonly polling: boolean;
   /** Simulate production nodes that stall and change leaders under backlogs. */
   readonly backlogs: boolean;
+  /** Simulate outages of production nodes, and check the history's account of them. */
+  readonly downtime: boolean;
   /** Simulate clients that manage tasks, and compare the callbacks with a model of all policies. */
   readonly owners: boolean;
   /** Simulate weeks of schedule edits and calendar uploads, and account for every occurrence. */
@@ -39,6 +41,7 @@ export const USAGE = `npm run sim -- [flags]
   --mixed-timeouts like --nodes, but each process starts with its own election timeout
   --polling        run production nodes with polling workers that crash, hang and lose responses
   --backlogs       stall production nodes and change their leader under backlogs of every policy
+  --downtime       every kind of outage once, whatever --steps says; checks its length and causes in the history
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
   --requests       HTTP clients whose requests are repeated and delayed; each must take effect once
@@ -80,6 +83,7 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     mixedTimeouts: given.has('--mixed-timeouts'),
     polling: given.has('--polling'),
     backlogs: given.has('--backlogs'),
+    downtime: given.has('--downtime'),
     owners: given.has('--owners'),
     edits: given.has('--edits'),
     requests: given.has('--requests'),
@@ -93,6 +97,7 @@ const SWITCHES = [
   '--mixed-timeouts',
   '--polling',
   '--backlogs',
+  '--downtime',
   '--owners',
   '--edits',
   '--requests',

@@ -36,10 +36,12 @@ const TITLES: Record<Scenario, string> = {
   'mixed-timeouts': 'production nodes with different election timeouts',
   polling: 'production nodes with polling workers',
   backlogs: 'production nodes with backlogs',
+  downtime: 'production nodes with outages',
 };
 
-function selectScenario({ nodes, polling, backlogs, mixedTimeouts }: SimFlags): Scenario {
+function selectScenario({ nodes, polling, backlogs, downtime, mixedTimeouts }: SimFlags): Scenario {
   if (backlogs) return 'backlogs';
+  if (downtime) return 'downtime';
   if (polling) return 'polling';
   if (mixedTimeouts) return 'mixed-timeouts';
   return nodes ? 'nodes' : 'raft';

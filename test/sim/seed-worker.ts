@@ -1,4 +1,5 @@
 import { parentPort } from 'node:worker_threads';
+import { simulateDowntime } from './nodes/downtime/simulate-downtime.ts';
 import { simulateBacklogs } from './nodes/simulate-backlogs.ts';
 import { simulateNodes } from './nodes/simulate-nodes.ts';
 import { simulatePolling } from './nodes/simulate-polling.ts';
@@ -11,6 +12,7 @@ const SCENARIOS = {
   nodes: simulateNodes,
   polling: simulatePolling,
   backlogs: simulateBacklogs,
+  downtime: simulateDowntime,
   'mixed-timeouts': (options: SimulationOptions) => simulateNodes(options, { mixedTimeouts: true }),
 };
 export type Scenario = keyof typeof SCENARIOS;

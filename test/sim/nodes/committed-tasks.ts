@@ -1,5 +1,6 @@
 import { memberIdOf } from '../../../src/raft/quorum.ts';
-import type { Entry, LogIndex, MemberId } from '../../../src/raft/types.ts';
+import type { Configuration, Entry, LogIndex, MemberId } from '../../../src/raft/types.ts';
+import type { ClusterRecord } from '../../../src/tasks/cluster/cluster-history.ts';
 import type { IdempotencyRecord } from '../../../src/tasks/entities.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
@@ -32,6 +33,9 @@ export class CommittedTasks {
   readonly #listener: CommitListener;
   /** The version of the newest entry with events. */
   entryVersion = 0;
+  /** The voters of the last configuration, and those of all configurations. */
+  voters: readonly MemberId[] = [];
+  readonly everVoters = new Set<MemberId>();
 
   constructor(listener: CommitListener) {
     this.#listener = listener;
@@ -51,6 +55,9 @@ export class CommittedTasks {
   }
   get logTimeMs(): number {
     return this.#state.entities.meta().logTimeMs;
+  }
+  get history(): readonly ClusterRecord[] {
+    return this.#state.entities.meta().history ?? [];
   }
   task(taskId: TaskId): Task | undefined {
     return this.#state.entities.task(taskId);
@@ -85,7 +92,13 @@ export class CommittedTasks {
     );
     this.#entries.push(entry);
     if (entry.kind === 'events') this.#fold(entry);
+    if (entry.kind === 'configuration') this.#recordVoters(JSON.parse(entry.data));
     this.#state.markApplied(index);
+  }
+
+  #recordVoters({ members }: Configuration): void {
+    this.voters = members.filter(({ kind }) => kind === 'voter').map(memberIdOf);
+    for (const voter of this.voters) this.everVoters.add(voter);
   }
 
   #fold(entry: Entry): void {

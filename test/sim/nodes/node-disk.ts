@@ -1,3 +1,4 @@
+import type { Presence } from '../../../src/node/downtime/presence.ts';
 import type { LogWriter } from '../../../src/node/replication/write-queue.ts';
 import type { Entry, InstanceId } from '../../../src/raft/types.ts';
 import type { DiskPart, FailingDisk } from '../../../src/sim/disk.ts';
@@ -13,6 +14,7 @@ export class NodeDisk implements FailingDisk {
   readonly log = createMemoryLogDisk();
   readonly state = createMemoryStateDisk();
   readonly snapshots = createMemorySnapshotDisk();
+  presence: Presence | null = null;
   stalledUntilMs = 0;
   failing: 'lost' | 'written' | null = null;
   /**
@@ -35,7 +37,7 @@ export class NodeDisk implements FailingDisk {
    * restored since the save.
    */
   capturePart(part: DiskPart): () => boolean {
-    const { starts } = this;
+    const { starts, presence } = this;
     const restored = this.#restored;
     const restoreLog = this.log.saveForRollback();
     const { baseIndex } = this.log;
@@ -47,6 +49,7 @@ export class NodeDisk implements FailingDisk {
       if (part !== 'log') replaceState(this.state, state);
       if (part === 'directory') {
         this.starts = starts;
+        this.presence = presence;
         this.#restored += 1;
       }
       return true;

@@ -49,7 +49,7 @@ export interface NodeProcessDeps {
   readonly queueLimits?: QueueLimits;
   readonly maxInFlight?: number;
   readonly featureLevel: number;
-  readonly send: Pick<Transport, 'send' | 'probe' | 'broadcast'>;
+  readonly send: Pick<Transport, 'send' | 'probe' | 'broadcast' | 'connectionProblem'>;
   readonly sender: Sender;
   readonly receivers: LocalWorkers;
   readonly applied: (index: LogIndex, entry: Entry, process: NodeProcess) => void;
@@ -70,7 +70,11 @@ export class NodeProcess implements HostedProcess {
   #listener: TransportListener | null = null;
   readonly #onAbsent: NodeProcessDeps['onAbsent'];
   #isAlive = true;
+  #hasFailed = false;
   isStopping = false;
+  hasStoppedCleanly = false;
+  /** Cheaper than `role`, for a checker that looks after every step. */
+  isLeader = false;
 
   constructor(host: NodeHost, world: NodeProcessDeps) {
     const { disk } = host;
@@ -134,7 +138,25 @@ export class NodeProcess implements HostedProcess {
       random: () => world.random.next(),
       generateKey: () => `chosen by ${host.nodeId} in its start ${disk.starts}`,
       httpUrl: null,
-      events: world.events,
+      presence: {
+        restored: disk.presence,
+        save: (presence) => {
+          if (this.#isAlive) disk.presence = presence;
+        },
+      },
+      events: {
+        ...world.events,
+        roleChanged: (role, ...details) => {
+          this.isLeader = role === 'leader';
+          world.events.roleChanged(role, ...details);
+        },
+        failed: (...details) => {
+          // A node that has shut down may still fail to flush its state.
+          this.#hasFailed ||= this.node.health().state !== 'stopped';
+          this.isLeader = false;
+          world.events.failed(...details);
+        },
+      },
       compact: async (bounds) => {
         if (!world.compacts) return null;
         await this.projection.flush();
@@ -150,7 +172,9 @@ export class NodeProcess implements HostedProcess {
       setIncarnationFloor: (incarnation) => {
         disk.starts = Math.max(disk.starts, incarnation);
       },
-      onClosed: () => {},
+      onClosed: () => {
+        this.hasStoppedCleanly = this.#isAlive && !this.#hasFailed;
+      },
     });
   }
 
@@ -195,6 +219,7 @@ export class NodeProcess implements HostedProcess {
   #transport(world: NodeProcessDeps): Transport {
     return {
       ...noopTransport,
+      connectionProblem: world.send.connectionProblem,
       send: (to, batch) => {
         if (this.#isAlive) world.send.send(to, batch);
       },

@@ -53,6 +53,8 @@ export interface NodeWorldOptions {
   readonly writesCheckpoints?: boolean;
   /** Whether some voters start on the previous release. */
   readonly mixedReleases?: boolean;
+  /** Whether the seed may put voters on the first release. */
+  readonly allowsFirstRelease?: boolean;
   readonly seed: number;
   readonly file: TraceFile | null;
 }
@@ -121,6 +123,8 @@ export class NodeWorld implements FaultyWorld {
   readonly #configurations = new Map<MemberId, Configuration[]>();
   readonly #checkpointIntervalMs: number;
   readonly #latestIncarnations = new Map<string, number>();
+  /** A host is listed once for each fault that keeps it from NATS. */
+  readonly #disconnected: NodeHost[] = [];
 
   constructor({
     seed,
@@ -128,6 +132,7 @@ export class NodeWorld implements FaultyWorld {
     mixedTimeouts = false,
     writesCheckpoints = false,
     mixedReleases = false,
+    allowsFirstRelease = true,
   }: NodeWorldOptions) {
     const timeoutsMs = mixedTimeouts ? MIXED_ELECTION_TIMEOUTS_MS : [ELECTION_TIMEOUT_MIN_MS];
     const timeoutRandom = createRandom(seed, 'election timeouts');
@@ -159,7 +164,7 @@ export class NodeWorld implements FaultyWorld {
       (_, number): NodeHost =>
         new Host(number, this.queue, createSimulatedClock(this.queue), new NodeDisk('i1' as InstanceId)),
     );
-    assignVersions(this.hosts.slice(0, voters), seed);
+    if (allowsFirstRelease) assignVersions(this.hosts.slice(0, voters), seed);
     if (mixedReleases) assignPreviousRelease(this.hosts.slice(0, voters), seed);
     const entry = createBootstrapEntry(this.hosts, voters);
     for (const host of this.hosts.slice(0, voters)) {
@@ -172,6 +177,7 @@ export class NodeWorld implements FaultyWorld {
   onEntryCommitted: (entry: Entry, content: EntryContent, results: readonly ApplyResult[]) => void = () => {};
   /** A leader writes an entry in the turn that has decided it, before it applies anything else. */
   onWritten: (host: NodeHost, entries: readonly Entry[]) => void = () => {};
+  onReceived: (host: NodeHost, from: MemberId) => void = () => {};
   /** Called when a request has reached the target. */
   onArrived: (request: CallbackRequest, status: number | null) => void = () => {};
 
@@ -254,6 +260,7 @@ export class NodeWorld implements FaultyWorld {
       evictionRandom: this.#evictionRandom,
       queue: this.queue,
       send: {
+        connectionProblem: () => (this.isDisconnected(host) ? 'not connected to NATS' : null),
         send: (to, batch) => this.#send(host, to, { kind: 'batch', from: member, to, batch }),
         probe: (peer, batch) => {
           this.#send(host, peer, { kind: 'batch', from: member, to: peer, batch });
@@ -329,6 +336,16 @@ export class NodeWorld implements FaultyWorld {
       // The failed process could not record that it is stale, so its peers notify the new one.
       this.fence(host);
     });
+  }
+
+  /** Makes the host's transport report a problem, until the returned function is called. The caller cuts the links. */
+  reportDisconnection(host: NodeHost): () => void {
+    this.#disconnected.push(host);
+    return () => void this.#disconnected.splice(this.#disconnected.indexOf(host), 1);
+  }
+
+  isDisconnected(host: NodeHost): boolean {
+    return !this.isHealed && this.#disconnected.includes(host);
   }
 
   wants(host: NodeHost): NonVoterKind {
@@ -473,6 +490,7 @@ export class NodeWorld implements FaultyWorld {
       if (batch.raft.some((one) => one.type === 'read-index-answer' && one.index !== null))
         this.readAnsweredAtMs.set(host, this.queue.nowMs);
       this.claimLeases.onReceived(from, batch.raft);
+      this.onReceived(host, from);
       process.listener?.received(from, batch, incarnation);
     });
   }

@@ -19,6 +19,7 @@ import {
   scheduleSlowLeaders,
 } from './clock-jumps.ts';
 import { ConcurrencyWorkload } from './concurrency-workload.ts';
+import { DowntimeChecker } from './downtime/downtime-checker.ts';
 import { KeyedTaskWorkload } from './keyed-task-workload.ts';
 import { ManualRunWorkload } from './manual-run-workload.ts';
 import { checkNodesRecover, checkQuiescence, healNodes } from './node-liveness.ts';
@@ -85,6 +86,7 @@ export async function simulateNodes(
   else if (together.chance(CLUSTER_CLOCK_JUMP_SHARE)) scheduleClusterClockJumps(world, together, () => isStopped);
   else scheduleNodeClockJumps(world, createRandom(seed, 'clocks'), () => isStopped);
   watchReadiness(world);
+  const downtime = new DowntimeChecker(world);
   scheduleOutboundPartitions(world, createRandom(seed, 'silent nodes'), () => isStopped);
   scheduleClaimHolderPauses(world, clients, createRandom(seed, 'sleeping holders'), () => isStopped);
   let steps = 0;
@@ -94,6 +96,7 @@ export async function simulateNodes(
     world.step();
     steps += 1;
     await flushPromises();
+    downtime.afterStep();
     if (world.violation !== null) throw world.violation;
   };
   try {
@@ -126,6 +129,7 @@ export async function simulateNodes(
     healNodes(world);
     for (const phase of [checkNodesRecover, checkQuiescence])
       for (const _ of phase(world, clients, operator)) await step();
+    downtime.checkComplete();
     histories = clients.histories.check();
     checkAudit(operator.responses, world.leader?.process?.node.view('operations') ?? []);
   } catch (error) {
@@ -140,6 +144,7 @@ export async function simulateNodes(
     faultsBegun: [...faults.injected, ...operator.executed],
     counts: {
       ...world.counts,
+      ...downtime.counts,
       ...clients.counts,
       ...clients.jobs?.counts,
       ...applications.counts,
