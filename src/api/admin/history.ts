@@ -223,7 +223,7 @@ function describeMemberChange({ nodeId, kind, change, by }: MemberChange): Histo
     case 'stopped':
       return { what: `${nodeId} was stopped`, why: null };
     case 'silent':
-      return { what: `${nodeId} stopped responding`, why: 'it hung, was partitioned, or had exited' };
+      return { what: `${nodeId} stopped responding`, why: 'it may have hung, exited or lost its connection' };
     case 'answers':
       return { what: `${nodeId} responded again`, why: null };
     default:

@@ -62,8 +62,8 @@ export class DowntimeWitness {
     const hasStalled = nowMs - lastMs >= ABSENCE_MS_MIN;
     if (hasStalled) this.#keep(this.#createAbsence('stalled', lastMs));
     this.#track(hasStalled ? null : this.#checkContact());
-    // Otherwise a later crash could appear to precede this election.
-    if (this.marks.own?.term !== this.#savedTerm)
+    // Otherwise a later crash could appear to precede this election or stall.
+    if (hasStalled || this.marks.own?.term !== this.#savedTerm)
       this.#nextSaveAtMs = Math.min(this.#nextSaveAtMs, nowMs + SAVE_DELAY_MS);
     if (nowMs >= this.#nextSaveAtMs) this.#save(false);
   }

@@ -1,5 +1,5 @@
 import { accessSync, constants, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { parseChecksummedJson, toChecksummedJson } from '../../store/checksummed-json.ts';
 import { isAbsence } from '../../tasks/cluster/downtime.ts';
 import { isLeaderMark } from '../../transport/batch-codec.ts';
@@ -22,8 +22,10 @@ export function openPresenceFile(path: string): PresenceStore & { close(): Promi
       await writeFile(newPath, text, FILE_OPTIONS);
       await rename(newPath, path);
     } catch {
-      // The next process would take the age of the old file for downtime.
-      await rm(path).catch(() => {});
+      // The next process would take the age of the old file for downtime. Truncation works in a read-only directory.
+      await rm(path)
+        .catch(() => truncate(path))
+        .catch(() => {});
     }
   }
 

@@ -3,7 +3,7 @@ import { isRecentlyActive } from '../../raft/progress.ts';
 import { isQuorum } from '../../raft/quorum.ts';
 import { extractNodeId, type MemberId } from '../../raft/types.ts';
 import type { AbsenceReport } from '../../tasks/cluster/cluster-history.ts';
-import { isUpperBound, selectExplanations } from '../../tasks/cluster/downtime.ts';
+import { isUpperBound, lacksAbsence, selectExplanations } from '../../tasks/cluster/downtime.ts';
 import { NOTIFY_AFTER_MS } from '../../tasks/cluster/problems.ts';
 import type { LeaderElected, TaskEvent } from '../../tasks/evolve/event.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
@@ -16,7 +16,7 @@ import type { NodeContext } from '../replication/node-context.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import { RECORDED_STALL_MS_MIN } from './limits.ts';
 
-interface DowntimeRecorderOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'clock'> {
+interface DowntimeRecorderOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'clock' | 'replica'> {
   readonly witness: DowntimeWitness;
   readonly recipient: NotificationRecipient | null;
   readonly dashboardUrl?: (() => string | null) | null | undefined;
@@ -38,6 +38,9 @@ export class DowntimeRecorder {
   readonly #options: DowntimeRecorderOptions;
   /** The monotonic time up to which this leader has accounted for its stalls. */
   #accountedMs = 0;
+  /** The monotonic time at which the last successful check of the quorum began. */
+  #confirmedMs = 0;
+  #isConfirming = false;
   readonly #reports = new Map<string, AbsenceReport>();
 
   constructor(options: DowntimeRecorderOptions) {
@@ -51,10 +54,15 @@ export class DowntimeRecorder {
 
   /** Returns the account of a stall that caused no election. If there was none, it advances the mark. */
   accountForStall(): DowntimeAccount | null {
-    const { witness, clock, identity, meta, hasTestClock } = this.#options;
+    const { witness, core, clock, identity, meta, hasTestClock } = this.#options;
     const stall = hasTestClock ? undefined : witness.findStall(this.#accountedMs, RECORDED_STALL_MS_MIN);
     if (stall === undefined) {
-      this.#advanceMark(clock.nowMs());
+      // The process may have stalled since this turn began.
+      this.#advanceMark(clock.nowMs() - Math.round(clock.monotonicMs() - core.monotonicMs));
+      return null;
+    }
+    if (this.#confirmedMs < stall.untilMs) {
+      this.#confirmQuorum();
       return null;
     }
     const silentMs = Math.round(clock.monotonicMs() - Math.max(stall.fromMs, this.#accountedMs));
@@ -79,7 +87,21 @@ export class DowntimeRecorder {
     const reports = [...this.#reports.values(), ...(own === undefined ? [] : [own])];
     this.#reports.clear();
     if (this.#level < FEATURE_LEVELS.absences) return [];
-    return reports.map(({ recordAtMs, absence }) => ({ type: 'AbsenceRecorded', recordAtMs, absence }));
+    const { history = [] } = this.#options.meta();
+    return reports
+      .filter(({ recordAtMs, absence }) => history.some((one) => one.atMs === recordAtMs && lacksAbsence(one, absence)))
+      .map(({ recordAtMs, absence }) => ({ type: 'AbsenceRecorded', recordAtMs, absence }));
+  }
+
+  /** A record without a quorum could commit after a later election, and would split one downtime in two. */
+  #confirmQuorum(): void {
+    if (this.#isConfirming) return;
+    this.#isConfirming = true;
+    const beganMs = this.#options.clock.monotonicMs();
+    void this.#options.replica.readBarrier().then((isConfirmed) => {
+      this.#isConfirming = false;
+      if (isConfirmed) this.#confirmedMs = beganMs;
+    });
   }
 
   /** Returns 0 if the length is unknown. */

@@ -24,7 +24,9 @@ async function start(t, voters, { featureLevel = undefined, ...settings } = {}) 
   };
   await settle();
   return {
+    ...world,
     files,
+    settle,
     async stall(ms) {
       clock.stall(ms);
       await settle();
@@ -68,6 +70,29 @@ for (const [featureLevel, expected] of [
     await world.stall(70_000);
     assert.deepEqual(world.listDowntimes(), expected);
     assert.equal(world.listAlerts().length, 1);
+  });
+
+test('a leader that thaws without a quorum records the whole outage once', async (t) => {
+  const world = await start(t, ['n1', 'n2', 'n3']);
+  const { cluster, clock } = world;
+  const followers = cluster.nodes().filter((node) => node !== cluster.leader());
+  for (const node of followers) node.kill();
+  clock.stall(58_000);
+  await world.pass(4_000);
+  cluster.restart(followers[0].nodeId);
+  await world.settle();
+  assert.deepEqual([world.listDowntimes().length, world.listAlerts().length], [1, 1]);
+});
+
+for (const featureLevel of [16, 17])
+  test(`at level ${featureLevel}, a crash after a stall neither repeats nor explains it`, async (t) => {
+    const world = await start(t, ['n1'], { featureLevel });
+    await world.stall(70_000);
+    await world.killAll(1_000);
+    await world.stall(5_500);
+    await world.killAll(1_000);
+    assert.equal(world.listAlerts().length, 1);
+    for (const text of world.listDowntimes()) assert.doesNotMatch(text, /clean shutdown.*stalled/);
   });
 
 test('without its file, a single node reports no downtime', async (t) => {

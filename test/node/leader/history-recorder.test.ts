@@ -39,7 +39,7 @@ function createLeader(...names: readonly string[]) {
   const witness = { marks: { adoptNewest: () => null, onLeaderMark() {} }, findStall() {}, nextReport() {} };
   const clock = { nowMs: () => core.monotonicMs, monotonicMs: () => core.monotonicMs };
   const recorder = new HistoryRecorder({
-    downtime: new DowntimeRecorder({ core, clock, witness, recipient: null }),
+    downtime: new DowntimeRecorder({ core, clock, witness, meta: () => scenario.state.meta(), recipient: null }),
     identity: { nodeId: 'n1', instance: 'i', incarnation: 1 },
     projection: { entities: scenario.state },
     isDraining: ({ nodeId }: { readonly nodeId: string }) => stopping.has(nodeId),
@@ -132,7 +132,7 @@ test('the cluster history records one event when a node becomes unresponsive, st
   leader.reachable.delete('n2');
   assert.deepEqual(await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS / 2), []);
   assert.deepEqual(await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS), [
-    'n2 stopped responding: it hung, was partitioned, or had exited',
+    'n2 stopped responding: it may have hung, exited or lost its connection',
   ]);
   assert.deepEqual(await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS), []);
   leader.reachable.add('n2');
