@@ -122,6 +122,11 @@ export const EXEMPTIONS = {
     symptom: 'After a clock step, the `waits` of an attempt are wrong',
     harnesses: ['nodes', 'scheduler'],
   },
+  /** The account of downtime is checked only until the first clock step. */
+  wrongDowntimeAfterClockStep: {
+    symptom: 'After a clock step, a downtime has a wrong length or cause',
+    harnesses: ['nodes'],
+  },
   /** A fault that changes the rate of a monotonic clock is scaled down to a few percent. */
   boundedClockDrift: {
     symptom: 'A node sends duplicates after its machine was suspended',

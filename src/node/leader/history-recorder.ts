@@ -34,6 +34,7 @@ export class HistoryRecorder implements LeaderService {
   readonly #options: HistoryRecorderOptions;
   #lastConfiguration: Configuration | null = null;
   #nextPresencePollAtMs = 0;
+  #termStartedAtMs = 0;
   #isElectionRecorded = false;
   /** Members that are recorded as down, but responded at the last poll. */
   readonly #respondingAgain = new Set<MemberId>();
@@ -43,6 +44,7 @@ export class HistoryRecorder implements LeaderService {
   }
 
   onTermStarted(): void {
+    this.#termStartedAtMs = this.#options.replica.core.monotonicMs;
     this.#nextPresencePollAtMs = 0;
     this.#isElectionRecorded = false;
     this.#respondingAgain.clear();
@@ -132,6 +134,8 @@ export class HistoryRecorder implements LeaderService {
     }
     if (known !== undefined || monotonicMs - responsiveSinceMs < MEMBER_UNRESPONSIVE_AFTER_MS) return known;
     if (isDraining(member)) return 'stopped';
+    // The silence before the election may have been this node's, or that of NATS.
+    if (monotonicMs - this.#termStartedAtMs < MEMBER_UNRESPONSIVE_AFTER_MS) return undefined;
     return isRecentlyActive(progress, monotonicMs, MEMBER_UNRESPONSIVE_AFTER_MS) ? undefined : 'silent';
   }
 }

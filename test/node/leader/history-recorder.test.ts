@@ -178,3 +178,13 @@ test('the history records the cause of each leader election', async () => {
     'n2 was removed as a voter: ann requested it',
   ]);
 });
+
+test('a member that reconnects just after an election is not recorded as silent', async () => {
+  const leader = createLeader('n1', 'n2');
+  await leader.advance(0);
+  leader.reachable.delete('n2');
+  await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS - 2_000);
+  leader.predecessor({ before: 'n2/i' });
+  assert.doesNotMatch((await leader.advance(5_000)).join(), /stopped responding/);
+  assert.match((await leader.advance(MEMBER_UNRESPONSIVE_AFTER_MS)).join(), /n2 stopped responding/);
+});

@@ -58,7 +58,10 @@ export class DowntimeChecker {
 
   afterStep(): void {
     const { hosts, nowMs, queue, wallOffsetMs } = this.#world;
-    this.#hasClockStepped ||= wallOffsetMs.some((offsetMs) => offsetMs !== 0);
+    this.#hasClockStepped ||= this.#world.exemptions.excuse(
+      'wrongDowntimeAfterClockStep',
+      wallOffsetMs.some((offsetMs) => offsetMs !== 0),
+    );
     if (this.#hasClockStepped) return;
     const elapsed = { fromMs: this.#steppedAtMs, untilMs: nowMs };
     this.#steppedAtMs = nowMs;
