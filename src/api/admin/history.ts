@@ -172,7 +172,9 @@ function withDowntime(cause: string | null, record: ClusterRecord): string | nul
   if (hasLostContact && untilMs - fromMs < 1_000 && absences.length === 0) return cause;
   // The previous leader may have been healthy.
   const wasWinnerAbsent = hasLostContact && absences.some(({ nodeId }) => nodeId === record.nodeId);
-  return [wasWinnerAbsent ? null : cause, describeLength(downtime), ...describeAbsences(downtime)].filter(Boolean).join('. ');
+  return [wasWinnerAbsent ? null : cause, describeLength(downtime), ...describeAbsences(downtime)]
+    .filter(Boolean)
+    .join('. ');
 }
 
 function describeLeadershipCause({

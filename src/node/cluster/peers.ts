@@ -297,7 +297,7 @@ const WRONG_SECRET_MESSAGE =
 const OTHER_CLUSTER_MESSAGE =
   'other nodes use the same cluster name, but belong to a different cluster. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
 const NO_PEER_REACHABLE_MESSAGE =
-  'no other voter responds: they may be down, unreachable, or connected to another NATS server. If they continued without this node (force-new-cluster), start it with an empty data directory and --join';
+  'no other voter responds: they may be down, unreachable, or connected to another NATS server. Restore them, and keep this data directory. Only if they continued without this node (force-new-cluster), start it with an empty data directory and --join';
 
 /**
  * Whether peers must learn of an entry immediately, because they have to send due callbacks or to stop sending

@@ -210,7 +210,7 @@ export function describeAttemptResult(attempt: Attempt, target: string | null): 
 
 function describeOutcome(attempt: Attempt, target: string | null): string {
   const { result, node_id, withheld_reason = null } = attempt;
-  if (result === 'open') return `is claimed by ${node_id}, and has not ended`;
+  if (result === 'open') return `is claimed by ${node_id}, and has no recorded result`;
   if (result === 'lost') return `ended without a result from ${node_id}`;
   if (result === 'withheld')
     return `was ${describeDeferral(attempt) ?? `not sent (${describeWithheld(withheld_reason)})`}`;
