@@ -24,3 +24,5 @@ export const NON_MEMBER_POLL_INTERVAL_MS = 50;
  * wait in the log.
  */
 export const UNFLUSHED_EVENT_BYTES_MAX = 1_048_576;
+/** A change over NATS that may have waited longer than this to be read is refused: its caller has probably given up. */
+export const NATS_CHANGE_AGE_MS_MAX = 10_000;

@@ -1,15 +1,18 @@
 import { headers, type Msg, type NatsConnection } from 'nats';
 import type { Clock, Timer } from '../../lib/base/clock.ts';
+import { ok, type Result } from '../../lib/base/result.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import { type NatsConnectionConfig, ReconnectingConnection } from '../../node/cluster/nats-connection.ts';
 import {
   MEMBERSHIP_POLL_INTERVAL_MS,
+  NATS_CHANGE_AGE_MS_MAX,
   NATS_OPERATIONS_IN_FLIGHT_MAX,
   NON_MEMBER_POLL_INTERVAL_MS,
   OVERLOADED_RETRY_MS,
 } from './limits.ts';
 import { createServiceSubscriptions, type MicroEndpoint, maxMessageBodyBytes } from './micro-service.ts';
 import { parseAdminRequest, serializeAdminResponse } from './nats-protocol.ts';
+import { resolveOperation } from './nats-routing.ts';
 import {
   type AdminContext,
   type AdminErrorCode,
@@ -19,6 +22,7 @@ import {
   type HostProcessControls,
 } from './operation.ts';
 import { ADMIN_OPERATIONS } from './operations.ts';
+import { RequestAgeBound } from './request-age.ts';
 import { anyNodeSubject, broadcastSubject, singleNodeSubject } from './subjects.ts';
 
 /**
@@ -56,6 +60,14 @@ export interface NatsService {
 }
 
 const SERVICE_NAME = 'xcron';
+const STALE_CHANGE: AdminOutcome = {
+  ok: false,
+  error: {
+    code: 'overloaded',
+    detail: `the request may have waited over ${NATS_CHANGE_AGE_MS_MAX / 1_000} seconds for this node, so nothing was done`,
+    retryAfterMs: OVERLOADED_RETRY_MS,
+  },
+};
 
 export function startAdminService(options: NatsServiceOptions): NatsService {
   const { access, cluster, nodeId, version, node, host, rules, clock, allowsWrites, statusOf, events } = options;
@@ -63,30 +75,22 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
   let serviceConnection: ReconnectingConnection | null = null;
   let connection: NatsConnection | null = null;
   let pollTimer: Timer;
+  const requestAge = new RequestAgeBound(clock);
   /** The operations that are in flight. */
   const inFlight = new Set<Promise<AdminOutcome>>();
 
   async function execute(operation: AdminOperation, data: Uint8Array): Promise<AdminOutcome> {
     const request = parseAdminRequest(operation, data);
     if (!request.ok) return { ok: false, error: request.error };
-    const outcome = await operation.run(request.value.input, {
-      node,
-      requestContext: { by: 'nats' },
-      requestId: request.value.requestId,
-      host,
-      rules,
-    });
+    const { input, requestId } = request.value;
+    const isStale = operation.access === 'admin' && (await requestAge.measureMs()) > NATS_CHANGE_AGE_MS_MAX;
+    const context = { node, requestContext: { by: 'nats' }, requestId, host, rules };
+    const outcome = isStale ? STALE_CHANGE : await operation.run(input, context);
     if (operation.access === 'admin') events.operationFinished(operation.name, outcome);
     return outcome;
   }
 
-  async function executeWithLimit(operation: AdminOperation | undefined, data: Uint8Array): Promise<AdminOutcome> {
-    if (operation === undefined) {
-      return adminFailure(
-        'validation_failed',
-        `unknown operation; the available operations are ${operations.map(({ name }) => name).join(', ')}`,
-      );
-    }
+  async function executeWithLimit(operation: AdminOperation, data: Uint8Array): Promise<AdminOutcome> {
     if (inFlight.size >= NATS_OPERATIONS_IN_FLIGHT_MAX) {
       const detail = `${inFlight.size} operations are in progress on this node`;
       return { ok: false, error: { code: 'overloaded', detail, retryAfterMs: OVERLOADED_RETRY_MS } };
@@ -102,8 +106,10 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
   }
 
   /** Executes a request and sends the response. Returns the error code that was sent, or null. */
-  async function respond(operation: AdminOperation | undefined, message: Msg): Promise<string | null> {
-    let outcome = await executeWithLimit(operation, message.data);
+  async function respond(operation: Result<AdminOperation, string>, message: Msg): Promise<string | null> {
+    let outcome = operation.ok
+      ? await executeWithLimit(operation.value, message.data)
+      : adminFailure('validation_failed', operation.error);
     // The request has no reply subject, or the connection was lost in the meantime.
     if (!message.reply || connection === null || connection.isClosed()) return null;
     let body = new TextEncoder().encode(serializeAdminResponse(nodeId, outcome));
@@ -133,6 +139,7 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
   }
 
   function pollMembership(): void {
+    if (allowsWrites && connection !== null) requestAge.ping(connection);
     if (isMember()) serviceConnection ??= connectService();
     else if (serviceConnection !== null) {
       void serviceConnection.close();
@@ -162,6 +169,7 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
       subscriptions: createServiceSubscriptions(service, clock),
       connected(newConnection) {
         connection = newConnection;
+        requestAge.onConnected();
         events.available();
       },
       disconnected: events.unavailable,
@@ -171,34 +179,29 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
   }
 
   function endpoints(): readonly MicroEndpoint[] {
-    const findBySubject = (message: Msg, from: readonly AdminOperation[]): AdminOperation | undefined =>
-      from.find(({ name }) => name === message.subject.slice(message.subject.lastIndexOf('.') + 1));
     const anyNodeEndpoints = operations.map((operation) => ({
       name: operation.name,
       subject: anyNodeSubject(cluster, operation),
       queue: 'q',
       metadata: { about: operation.scope, access: operation.access, summary: operation.summary },
-      respond: (message: Msg) => respond(operation, message),
+      respond: (message: Msg) => respond(ok(operation), message),
     }));
     const kinds = allowsWrites ? (['read', 'admin'] as const) : (['read'] as const);
     const perNodeEndpoints = kinds.flatMap((kind) => {
-      const operationsOfKind = operations.filter((operation) => operation.access === kind);
-      // Operations that change the entire cluster cannot be broadcast to all nodes.
-      const broadcastable =
-        kind === 'read' ? operationsOfKind : operationsOfKind.filter(({ scope }) => scope === 'node');
+      const route = { cluster, access: kind, allowsWrites };
       // Each node has its own queue group. With a shared group, only one node would respond.
       return [
         {
           name: `${kind}-node`,
           subject: singleNodeSubject(cluster, kind, nodeId),
           queue: nodeId,
-          respond: (message: Msg) => respond(findBySubject(message, operationsOfKind), message),
+          respond: (message: Msg) => respond(resolveOperation(message.subject, { ...route, nodeId }), message),
         },
         {
           name: `${kind}-all`,
           subject: broadcastSubject(cluster, kind),
           queue: nodeId,
-          respond: (message: Msg) => respond(findBySubject(message, broadcastable), message),
+          respond: (message: Msg) => respond(resolveOperation(message.subject, { ...route, nodeId: null }), message),
         },
       ];
     });

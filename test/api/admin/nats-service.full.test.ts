@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type NatsServer, startNatsServer } from '../../../ops/tools/nats-server.ts';
 import { ADMIN_OPERATIONS } from '../../../src/api/admin/operations.ts';
+import { systemClock } from '../../../src/lib/base/clock.ts';
 import type { StepRecord } from '../../../src/trace/format.ts';
 import { until } from '../../harness/wait.ts';
+import { createSteppedClock } from '../../support/stepped-clock.ts';
 import { connectOperator, startAdminServiceFixture, withAdminNodes } from './nats-harness.ts';
 
 let server: NatsServer;
@@ -174,4 +176,26 @@ test('the set-target admin operation rejects a health check URL that the SSRF gu
     await operator.connection.close();
     await service.close();
   }
+});
+
+test('a change that may have waited through a stall is refused until a ping is answered, but a read is not', async (t) => {
+  const time = createSteppedClock(0);
+  // The connection needs real timers. Only the poll that pings is held back.
+  const setTimer = (ms, run) => (run.name === 'pollMembership' ? time : systemClock).setTimer(ms, run);
+  const { node, service } = await startAdminServiceFixture(server, 'n1', 'stale', { clock: { ...time, setTimer } });
+  const { connection, request } = await connectOperator(server);
+  t.after(() => Promise.all([connection.close(), service.close()]));
+  time.stall(10_000);
+  assert.equal((await request('xcron.stale.ops.admin.resume')).ok, true);
+  time.stall(1);
+  for (const subject of ['pause', 'node.n1.pause']) {
+    const { error } = await request(`xcron.stale.ops.admin.${subject}`);
+    assert.match(`${error?.code}: ${error?.detail}`, /^overloaded: .*nothing was done/);
+  }
+  assert.equal(node.status().schedulingPaused, false);
+  assert.equal((await request('xcron.stale.ops.read.status')).ok, true);
+  time.pass(0);
+  // This response follows the ping, so the next request follows its answer.
+  await request('xcron.stale.ops.read.status');
+  assert.equal((await request('xcron.stale.ops.admin.pause')).ok, true);
 });
