@@ -23,6 +23,8 @@ export interface ReconnectingOptions {
   readonly pingIntervalMs?: number;
   readonly clock: Clock;
   readonly subscriptions: readonly SubscriptionSpec[];
+  /** Called before a new connection subscribes. Messages can arrive from then on, even before `connected`. */
+  subscribing?(connection: NatsConnection): void;
   /** Called once the server has received all subscriptions. */
   readonly connected: (connection: NatsConnection, server: string) => void;
   /**
@@ -125,6 +127,7 @@ export class ReconnectingConnection {
     try {
       const { delayMs } = await this.#withTimeout(timeoutMs, resolveServer(extractServerHost(url)));
       connection = await connect(buildConnectionOptions(access, url, name, timeoutMs + delayMs, pingIntervalMs));
+      this.#options.subscribing?.(connection);
       subscriptionSet = new SubscriptionSet(connection, subscriptions, clock, (subject) =>
         permitted(`subscription ${subject}`),
       );

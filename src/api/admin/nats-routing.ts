@@ -23,7 +23,7 @@ export function resolveOperation(subject: string, route: WildcardRoute): Result<
   if (isServed(operation, route)) return ok(operation);
   if (operation.access === 'admin' && !route.allowsWrites)
     return refused(
-      'changes over NATS are disabled, because its servers do not authenticate clients; use HTTP or xcron cluster',
+      'changes over NATS are disabled, because this node has no NATS credentials; use HTTP or xcron cluster',
     );
   return refused(`${name} is not available under this subject; send it to ${findNearestSubject(operation, route)}`);
 }

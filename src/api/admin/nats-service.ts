@@ -167,11 +167,11 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
       name: `xcron ${cluster} ${nodeId} operations`,
       clock,
       subscriptions: createServiceSubscriptions(service, clock),
-      connected(newConnection) {
+      subscribing(newConnection) {
         connection = newConnection;
         requestAge.onConnected();
-        events.available();
       },
+      connected: () => events.available(),
       disconnected: events.unavailable,
       refused: (what) => events.unavailable(`the NATS server does not permit ${what}`),
       permitted: () => events.available(),
