@@ -1,19 +1,17 @@
 /** Follows docs/high-availability.md with the installed package, on hosts in network namespaces. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { findProgram } from '../../ops/tools/system-tools.ts';
-import { ROOT } from '../support/project-files.ts';
 import { ensurePackage } from './built-package.ts';
 import { cleanEnvironment } from './clean-environment.ts';
+import { ensureNatsCli, missingNatsCliReason } from './nats-cli.ts';
 import { checkOutRelease, missingHistoryReason } from './released/checkout.ts';
 
-const NATS_CLI_MODULE = 'github.com/nats-io/natscli/nats@v0.5.0';
-const NATS_CLI_CACHE = join(ROOT, 'node_modules', '.cache', 'natscli');
 /** When the first process of these namespaces ends, the kernel removes all their processes and interfaces. */
 const NAMESPACES = ['--net', '--pid', '--mount-proc', '--kill-child'];
 /** A run that reaches this timeout is hung. */
@@ -26,16 +24,7 @@ function findSkipReason(): string | false {
   if (missing.length > 0) return `not installed: ${missing.join(', ')}`;
   const probe = spawnSync('unshare', [...NAMESPACES, 'ip', 'link', 'add', 'type', 'bridge'], { encoding: 'utf8' });
   if (probe.status !== 0) return `network namespaces are not available: ${probe.stderr.trim()}`;
-  return (findProgram('nats') ?? findProgram('go')) === null && 'neither nats nor go is installed';
-}
-
-/** Returns the directory of the `nats` command. If that is not on PATH, Go builds it once. */
-function ensureNatsCli(): string {
-  const installed = findProgram('nats');
-  if (installed !== null) return dirname(installed);
-  if (!existsSync(join(NATS_CLI_CACHE, 'nats')))
-    execFileSync('go', ['install', NATS_CLI_MODULE], { env: { ...process.env, GOBIN: NATS_CLI_CACHE } });
-  return NATS_CLI_CACHE;
+  return missingNatsCliReason();
 }
 
 /** Runs a program of three-machines/ in a new directory. `prepare` returns further variables for it. */

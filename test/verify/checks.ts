@@ -63,7 +63,7 @@ const RELEASE_CHECKS = [
   ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases', 'full-volume'],
   ...['workers', 'login-proxy', 'package', 'client-runtimes', 'client-integrations', 'nats-servers', 'credentials'],
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail', 'node-versions'],
-  ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints'],
+  ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints', 'nats-api'],
 ];
 
 /** Within a lane, checks start in this order. The longest come first, so that the lanes end together. */
@@ -161,6 +161,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'deploy', lane: 'waits', command: faults('--scenario', 'deploy', '--rounds', '1'), needs: [FAKETIME] },
     { name: 'client-runtimes', lane: 'waits', command: checkTests('client-runtimes') },
     { name: 'client-integrations', lane: 'waits', command: checkTests('client-integrations') },
+    { name: 'nats-api', lane: 'waits', command: checkTests('nats-api'), needs: [GO] },
     { name: 'nats-servers', lane: 'waits', command: checkTests('nats-servers') },
     { name: 'receivers', lane: 'waits', command: checkTests('receivers'), needs: [GO] },
     { name: 'python-sdk', lane: 'waits', command: checkTests('python-sdk') },

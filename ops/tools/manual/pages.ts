@@ -10,6 +10,7 @@ import { renderErrorsPage } from './errors.ts';
 import { recordExamples } from './examples.ts';
 import { renderImportTable } from './import-tables.ts';
 import { renderAlertsTable, renderMetricsTable } from './metrics.ts';
+import { renderNatsOperations, renderNatsSubjects } from './nats-operations.ts';
 import { renderRequestSections } from './requests.ts';
 import { RESPONSE_TYPES_PATH, renderResponseTypes } from './response-types.ts';
 import { renderSettingsTable } from './settings.ts';
@@ -26,6 +27,8 @@ const GENERATORS: Readonly<Record<string, () => string | Promise<string>>> = {
   'import-kubernetes': () => renderImportTable(KUBERNETES_SETTINGS),
   'import-systemd': () => renderImportTable(SYSTEMD_SETTINGS),
   metrics: renderMetricsTable,
+  'nats-operations': renderNatsOperations,
+  'nats-subjects': renderNatsSubjects,
   requests: async () => renderRequestSections(await recordExamples()),
   settings: renderSettingsTable,
 };
