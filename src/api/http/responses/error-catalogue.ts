@@ -260,7 +260,8 @@ export const ERROR_CATALOGUE: Readonly<Record<ErrorCode, ErrorCatalogueEntry>> =
     number: LEGACY_CODE_COMMIT_FAILED,
     status: 503,
     title: 'The node is overloaded',
-    meaning: 'Too many writes are queued, or clients have left too many responses unread. Nothing was done.',
+    meaning:
+      'Too many writes are queued, clients have left too many responses unread, or a change over NATS has waited at a stalled node. Nothing was done.',
     remedy:
       'Try again after Retry-After with fewer concurrent requests, and read the responses. If the message names a nearly full disk, `xcron cluster status` says how to free space.',
   },
