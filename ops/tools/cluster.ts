@@ -11,6 +11,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
+import { NATS_PING_SETTINGS } from '../../src/cli/cluster/init-templates.ts';
 import { commandLine, ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
 import { shellQuote } from '../../src/lib/text/shell-quote.ts';
@@ -94,6 +95,7 @@ function printFirstSteps(natsUrl: string): void {
     `Three nodes run on ${first}, ${second} and ${third}, connected through ${natsUrl}.`,
     `Their data is in ${DIRECTORY}. Ctrl-C ends all of them.`,
     `Dashboards: ${[first, second, third].map((url) => `${url}/`).join('  ')}`,
+    `For xcron commands: export XCRON_SERVER=${first},${second},${third}`,
     'Run "npx --no -- xcron listen" in a second terminal, then paste these lines into a third. They create a task on one node, read it',
     'on another, and kill the leader before the task is due in 15 seconds. The callback comes anyway.',
     `  curl ${first}/v1/tasks -H 'content-type: application/json' -d '${task}'`,
@@ -131,7 +133,12 @@ async function run(): Promise<number> {
   for (const output of [process.stdout, process.stderr]) output.on('error', stop);
   await ensureBuilt(ROOT, localMachine.print);
   mkdirSync(DIRECTORY, { recursive: true });
-  const nats: NatsServer = await startNatsServer((await isPortInUse(NATS_PORT)) ? {} : { port: NATS_PORT });
+  const natsConfig = join(DIRECTORY, 'nats-pings.conf');
+  writeFileSync(natsConfig, `${NATS_PING_SETTINGS}\n`);
+  const nats: NatsServer = await startNatsServer({
+    flags: ['-c', natsConfig],
+    ...((await isPortInUse(NATS_PORT)) ? {} : { port: NATS_PORT }),
+  });
   print('nats', `nats-server listens on ${nats.url}`);
   const nodes = NODES.map((node) => ({ node, child: startNode(node, nats.url) }));
   let wasKilled = false;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -53,6 +53,11 @@ test('the dev cluster runs the documented commands, stops on Ctrl-C, and keeps i
     );
   try {
     await waitUntilReady();
+    const urls = [0, 1, 2].map((at) => `http://127.0.0.1:${first + at}`);
+    assert.equal(/export XCRON_SERVER=(\S+)/.exec(cluster.output())?.[1], urls.join(','));
+    // Like a frozen node, this client answers no ping. By default, NATS would keep it for minutes.
+    const frozen = connect(first + 3, '127.0.0.1').resume();
+    frozen.write('CONNECT {}\r\n');
     const printed = cluster
       .output()
       .split('\n')
@@ -76,6 +81,11 @@ test('the dev cluster runs the documented commands, stops on Ctrl-C, and keeps i
     await until(
       () => sink.taskIds.has(taskId) && /ended \(SIGKILL\)/.test(cluster.output()),
       () => cluster.output(),
+    );
+
+    await until(
+      () => frozen.closed,
+      () => 'the NATS server keeps a client that answers no ping',
     );
 
     const pids = pidsOf();

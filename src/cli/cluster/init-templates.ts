@@ -6,6 +6,9 @@ import { formatAddress } from '../../server/config/listen-address.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
 import { type Machine, OPERATOR, PORTS } from './init-machines.ts';
 
+/** Makes a NATS server drop a frozen node in seconds rather than minutes, so that requests go to the others. */
+export const NATS_PING_SETTINGS = 'ping_interval: "2s"\nping_max: 2';
+
 export interface ClusterPlan {
   readonly machines: readonly Machine[];
   readonly scheme: 'http' | 'https';
@@ -98,8 +101,7 @@ cluster {
   routes: ${formatList(listUrls('nats', others, PORTS.routes))}
 }
 
-ping_interval: "2s"
-ping_max: 2
+${NATS_PING_SETTINGS}
 write_deadline: "5s"
 max_payload: 1MB
 
