@@ -1,4 +1,5 @@
 import { Command, CommanderError, type ErrorOptions, type ParseOptionsResult } from 'commander';
+import { findNameWithAllWords } from '../lib/text/did-you-mean.ts';
 import { truncateText } from '../lib/text/untrusted-text.ts';
 import { readPackageManifest } from '../server/version.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, EXIT_CODES_HELP, type ExitCode } from './action.ts';
@@ -92,9 +93,16 @@ export function buildProgram(run: ActionRunner, terminal: Pick<Terminal, 'out' |
   return program;
 }
 
+/** Verbs that users type for one another. The first of a group that exists as a subcommand is suggested. */
+const SYNONYMS = [
+  ['serve', 'run', 'start', 'up'],
+  ['create', 'enqueue', 'add', 'new'],
+  ['remove', 'revoke', 'cancel', 'delete', 'rm'],
+];
+
 /**
  * A command whose error for a missing required option also names the unknown option. By default, commander reports a
- * misspelled required option only as missing.
+ * misspelled required option only as missing, and suggests names only by their spelling.
  */
 class TypoAwareCommand extends Command {
   #unknownOption: string | undefined;
@@ -110,8 +118,20 @@ class TypoAwareCommand extends Command {
   }
 
   override error(message: string, options?: ErrorOptions): never {
+    const intended = this.#findIntendedName(options?.code);
+    if (intended !== undefined) return super.error(`${message.split('\n')[0]}\n(Did you mean ${intended}?)`, options);
     const isMisspelled = options?.code === 'commander.missingMandatoryOptionValue' && this.#unknownOption !== undefined;
     return super.error(isMisspelled ? `${message}, and '${this.#unknownOption}' is unknown` : message, options);
+  }
+
+  #findIntendedName(errorCode: string | undefined): string | undefined {
+    if (errorCode === 'commander.unknownCommand') {
+      const synonyms = SYNONYMS.find((group) => group.includes(this.args[0] ?? ''));
+      return synonyms?.find((name) => this.commands.some((command) => command.name() === name));
+    }
+    if (errorCode !== 'commander.unknownOption' || this.#unknownOption === undefined) return undefined;
+    const flags = this.options.flatMap(({ long, hidden, negate }) => (hidden || negate ? [] : (long ?? [])));
+    return findNameWithAllWords(this.#unknownOption.replace(/=.*/s, ''), flags);
   }
 }
 

@@ -12,7 +12,7 @@ export function findClosestName(name: string, known: readonly string[]): string 
 }
 
 /** Returns the shortest known name that contains all words of `name`, such as `XCRON_HTTP_PORT` for `XCRON_PORT`. */
-function findNameWithAllWords(name: string, known: readonly string[]): string | undefined {
+export function findNameWithAllWords(name: string, known: readonly string[]): string | undefined {
   const toWords = (text: string): string[] => text.toLowerCase().split(/[-_]/);
   const words = toWords(name);
   return known
