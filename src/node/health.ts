@@ -1,6 +1,7 @@
 import type { RaftCore } from '../raft/core.ts';
 import { roleOf } from '../raft/role.ts';
 import { extractNodeId } from '../raft/types.ts';
+import { SCHEDULING_PAUSED_WARNING } from '../tasks/health/health-states.ts';
 import { REMOVED_MESSAGE } from './cluster/membership-monitor.ts';
 import type { FailureDetector } from './cluster/peers.ts';
 import type { LeadershipTracker } from './replication/leadership.ts';
@@ -18,9 +19,6 @@ export interface NodeHealth {
 }
 
 type LifecycleState = NodeHealth['state'];
-
-export const SCHEDULING_PAUSED_WARNING =
-  'all scheduling is paused, so no task runs: resume it with "xcron cluster resume"';
 
 const DETAILS_HINT = 'run "xcron doctor" on its machine, or send a token, for details';
 const PUBLIC_REASONS: Readonly<Record<LifecycleState, string | null>> = {

@@ -1,11 +1,12 @@
 import { allMemberIds } from '../raft/membership.ts';
 import type { ChangeOutcome, MembershipChange, TransferOutcome } from '../raft/ports.ts';
 import { extractNodeId, type MemberId, type NodeId } from '../raft/types.ts';
+import { SCHEDULING_PAUSED_WARNING } from '../tasks/health/health-states.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { SchedulerNode } from './api.ts';
 import { buildClusterStatus, type ClusterStatus } from './cluster/status.ts';
 import type { NodeDeps } from './dependencies.ts';
-import { buildHealth, describeRecoveryWait, type NodeHealth, SCHEDULING_PAUSED_WARNING } from './health.ts';
+import { buildHealth, describeRecoveryWait, type NodeHealth } from './health.ts';
 import type { EventFeed } from './observability/events/event-feed.ts';
 import { collectMetrics, type NodeMetrics } from './observability/metrics.ts';
 import type { Tracer } from './observability/tracer.ts';

@@ -89,6 +89,7 @@ test('the dashboard pauses a single task, and pauses and resumes all scheduling'
   const total = sink.received.length;
   await dialog.getByRole('button', { name: 'Close' }).click();
   await page.getByText('All scheduling is paused', { exact: true }).waitFor();
+  assert.equal(await page.getByText(/all scheduling is paused(?!:)/i).count(), 1);
   // Waits until the task would have been due.
   const value = await sendJson<{ readonly next_at: string }>('GET', `${url}/v1/tasks/${other.taskId}`);
   await until(

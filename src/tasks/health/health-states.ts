@@ -21,3 +21,6 @@ export const CAUSE_KINDS = [
   'queued',
 ] as const;
 export type CauseKind = (typeof CAUSE_KINDS)[number];
+
+export const SCHEDULING_PAUSED_WARNING =
+  'all scheduling is paused, so no task runs: resume it with "xcron cluster resume"';

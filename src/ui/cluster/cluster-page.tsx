@@ -1,5 +1,6 @@
 import { Activity, Crown, History, Server } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
+import { SCHEDULING_PAUSED_WARNING } from '../../tasks/health/health-states.ts';
 import { describeKeptHistory } from '../../tasks/retention/size-limit.ts';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -122,6 +123,8 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
   const mayOperate = useHasRole('operator');
   const isWithoutLeader = isLeaderless(useLastKnownStatus());
   const unresponsive = listUnresponsiveNodeIds(cluster.members);
+  // A pause has its own alert, with a button that ends it.
+  const warnings = (cluster.warnings ?? []).filter((warning) => warning !== SCHEDULING_PAUSED_WARNING);
   const keptHistory = describeKeptHistory(cluster.retention);
   return (
     <>
@@ -133,7 +136,7 @@ function ClusterAlerts({ cluster, onOperation }: ClusterAlertsProps) {
           {cluster.reason ?? cluster.state}
         </Alert>
       )}
-      {(cluster.warnings ?? []).map((warning) => (
+      {warnings.map((warning) => (
         <Alert key={warning} kind="warn" title="This node works, but needs attention">
           {warning}
         </Alert>

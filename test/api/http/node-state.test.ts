@@ -6,7 +6,7 @@ import { clusterStatusSchema } from '../../../src/api/admin/read-operations.ts';
 import { generateToken, hashToken } from '../../../src/api/http/auth/authenticate.ts';
 import { healthSchema, previewSchema } from '../../../src/api/http/responses/schemas.ts';
 import { parseDuration, serializeDuration } from '../../../src/lib/text/duration.ts';
-import { SCHEDULING_PAUSED_WARNING } from '../../../src/node/health.ts';
+import { SCHEDULING_PAUSED_WARNING } from '../../../src/tasks/health/health-states.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from './test-server.ts';
