@@ -201,6 +201,26 @@ describe('the Runs page and the task page in a browser', () => {
     assert.equal(await page.locator('.table-stacked').count(), 0);
   });
 
+  test('the focus stays in the content when Retry or Stop run removes its own button', async (t) => {
+    target.respond = () => 404;
+    const { task } = await client.put('focus', { schedule: DISTANT_CRON, callback: callback('focus') });
+    await client.run({ key: 'focus' });
+    const { page } = await openPage(t, browser, `${node.url}/#/tasks/${task.id}/runs/1`);
+    const retry = page.getByRole('button', { name: 'Retry' });
+    const stop = page.getByRole('button', { name: 'Stop run' }).first();
+    await retry.waitFor();
+    target.respond = () => new Promise(() => {});
+    await retry.press('Enter');
+    await stop.waitFor();
+    const afterRetry = await page.evaluate('document.activeElement.id');
+    await stop.click();
+    await page.getByRole('button', { name: 'Keep it' }).press('Enter');
+    await stop.and(page.locator(':focus')).press('Enter');
+    await page.getByRole('dialog').getByRole('button', { name: 'Stop run' }).press('Enter');
+    await stop.waitFor({ state: 'detached' });
+    assert.deepEqual([afterRetry, await page.evaluate('document.activeElement.id')], ['content', 'content']);
+  });
+
   test('the heat map is operated by keyboard, and a day links to its runs', async (t) => {
     // The map appears only for a task whose runs go back weeks.
     const old = await startRestartableNode(t, new Date(Date.now() - 21 * 86_400_000).toISOString());

@@ -1,5 +1,6 @@
 import { type ComponentChildren, render } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { recoverFocus } from './focus.ts';
 
 export interface DialogProps {
   readonly title: string;
@@ -18,7 +19,10 @@ export function Dialog({ title, onClose, children }: DialogProps) {
   useLayoutEffect(() => {
     const dialog = element.current;
     dialog?.showModal();
-    return () => dialog?.close();
+    return () => {
+      dialog?.close();
+      recoverFocus();
+    };
   }, []);
   return (
     <dialog ref={element} class="dialog" aria-labelledby={id} onClose={onClose}>

@@ -14,6 +14,7 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { Dialog } from '../components/dialog.tsx';
+import { recoverFocus } from '../components/focus.ts';
 import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { PageHeader } from '../components/page-header.tsx';
 import { Panel } from '../components/panel.tsx';
@@ -170,6 +171,7 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
     setDiscarding(false);
     setStopping(false);
     setBusy(true);
+    recoverFocus();
     const result = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/${action}`);
     setProblem(result.ok ? null : result.problem);
     setBusy(false);
