@@ -13,6 +13,8 @@ export interface JsonBody {
   readonly value: unknown;
   /** The `/v1` fields that the parser of the createTask API has dropped, such as `callback.method`. */
   readonly ignoredFields?: readonly string[];
+  /** The other fields of `callback` that it has dropped, as the client spelled them. */
+  readonly unknownCallbackFields?: readonly string[];
 }
 
 const BYTE_ORDER_MARK = 0xfeff;

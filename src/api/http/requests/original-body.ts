@@ -23,7 +23,7 @@ export function parseOriginalApiBody(bytes: Buffer): Result<JsonBody, ApiError> 
   const { text, value } = body.value;
   if (hasOnlyKnownFields(value, FIELD_NAMES)) return body;
   const normalized = normalizeFields(text, value, [], FIELD_NAMES);
-  return ok({ text: normalized, value: JSON.parse(normalized), ignoredFields: listIgnoredFields(value) });
+  return ok({ text: normalized, value: JSON.parse(normalized), ...listIgnoredFields(value) });
 }
 
 /** The fields of a task in `/v1` and of its callback. Either level has both, since `method` is often misplaced. */
@@ -32,11 +32,15 @@ const V1_FIELD_NAMES: readonly string[] = [
   ...Object.keys(taskCreateBodySchema.properties.callback.properties),
 ];
 
-function listIgnoredFields(value: unknown): readonly string[] {
-  if (!isRecord(value)) return [];
-  const callback = value[findKey(value, 'callback') ?? 'callback'];
-  const ofCallback = isRecord(callback) ? listV1Fields(callback, CALLBACK_FIELD_NAMES) : [];
-  return [...listV1Fields(value, FIELD_NAMES), ...ofCallback.map((name) => `callback.${name}`)];
+function listIgnoredFields(value: unknown): Pick<JsonBody, 'ignoredFields' | 'unknownCallbackFields'> {
+  if (!isRecord(value)) return {};
+  const given = value[findKey(value, 'callback') ?? 'callback'];
+  const callback = isRecord(given) ? given : {};
+  const ofCallback = listV1Fields(callback, CALLBACK_FIELD_NAMES).map((name) => `callback.${name}`);
+  return {
+    ignoredFields: [...listV1Fields(value, FIELD_NAMES), ...ofCallback],
+    unknownCallbackFields: Object.keys(callback).filter((key) => !V1_FIELD_NAMES.includes(key.toLowerCase())),
+  };
 }
 
 function listV1Fields(object: object, usedNames: readonly string[]): readonly string[] {

@@ -20,6 +20,7 @@ import { jsonResponse, stringifyAs } from '../../responses/checked-json.ts';
 import { ERROR_CATALOGUE, type ErrorCode } from '../../responses/error-catalogue.ts';
 import { optionalRawJson } from '../../responses/raw-json.ts';
 import { type ApiContext, defineRoute } from '../../route.ts';
+import { listRequestWarnings, RULE_OMITTED_WARNING } from './original-warnings.ts';
 
 /**
  * The original API (createTask, deleteTask, queryTask). It responds with status 200 and the envelope `{uuid, code,
@@ -64,16 +65,11 @@ const createdSchema = Type.Object({
   ...taskIdEnvelopeSchema.properties,
   warnings: Type.Optional(
     Type.Array(Type.String(), {
-      description: 'One for each `/v1` field or node setting that was ignored. Absent if there is none.',
+      description:
+        'What was ignored: a `/v1` field, a field of `callback`, a `type` or a node setting. Absent if there is none.',
     }),
   ),
 });
-
-const describeIgnoredField = (field: string): string =>
-  `${field} was ignored: createTask reads only type, format, callback.url and callback.body; use POST /v1/tasks`;
-
-const RULE_OMITTED_WARNING =
-  '--create-task-success-if was ignored: a member of the cluster still runs a version without success rules; set success_if on this task after the upgrade';
 
 const createTask = defineRoute({
   id: 'originalCreateTask',
@@ -116,8 +112,9 @@ const createTask = defineRoute({
     // A member of release 0.1.0 cannot store a timeout, and the client has not asked for one.
     if (timed !== draft.value && outcome.outcome === 'refused' && outcome.refusal.code === 'feature_level_too_low')
       outcome = await create(draft.value);
-    const ignored = json.ignoredFields?.length ? json.ignoredFields.map(describeIgnoredField) : undefined;
-    const warnings = isRuleOmitted ? [...(ignored ?? []), RULE_OMITTED_WARNING] : ignored;
+    const listed = listRequestWarnings(json, outcome.outcome === 'committed' ? outcome.task : undefined);
+    if (isRuleOmitted) listed.push(RULE_OMITTED_WARNING);
+    const warnings = listed.length > 0 ? listed : undefined;
     const respond = (taskId: TaskId) => ({
       status: 200,
       body: stringifyAs(createdSchema, { uuid: randomUUID(), code: 0, data: { task_id: taskId }, warnings }),

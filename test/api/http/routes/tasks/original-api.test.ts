@@ -40,7 +40,7 @@ test('createTask lists the /v1 fields that it ignores, and neither uses nor refu
     return (jsonBodyOf(response).warnings as string[] | undefined)?.map((warning) => warning.split(' was ignored')[0]);
   };
   assert.equal(await create(TASK), undefined);
-  assert.equal(await create({ ...TASK, hunter2: 1, callback: { URL: TASK.callback.url, data: 1 } }), undefined);
+  assert.equal(await create({ ...TASK, hunter2: 1, callback: { URL: TASK.callback.url } }), undefined);
   const callback = { ...TASK.callback, Method: 'GET', headers: { authorization: 'Bearer hunter2' } };
   assert.deepEqual(await create({ type: 1, format: TASK.format, Callback: callback, timeout: '5m', Timeout: 7 }), [
     'timeout',
@@ -50,6 +50,26 @@ test('createTask lists the /v1 fields that it ignores, and neither uses nor refu
   assert.deepEqual(await create({ ...TASK, name: 7, method: 'GET' }), ['name', 'method']);
   const [plain, ...others] = node.submitted.map(({ draft }) => draft);
   assert.deepEqual(others, [plain, plain, plain]);
+});
+
+test('createTask warns of type 2 with a recurring schedule, and of unknown callback fields up to a bound', async () => {
+  const { inject } = createTestServer();
+  const create = async (json: object) => {
+    const response = await inject('POST', '/xcron/createTask', { json: { ...TASK, ...json } });
+    assertEnvelope(response, 0);
+    return jsonBodyOf(response).warnings;
+  };
+  for (const type of [2, '2']) assert.match(String(await create({ type, format: '30 9 * * *' })), /task repeats/);
+  for (const type of [1, 2]) assert.equal(await create({ type, format: 1898761600 }), undefined);
+  assert.match(
+    String(await create({ callback: { ...TASK.callback, data: 1 } })),
+    /^callback\.data was ignored.*callback\.body$/,
+  );
+  const many = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`${at}\n${'x'.repeat(500)}`, 1]));
+  const warnings = await create({ callback: { ...TASK.callback, ...many } });
+  assert.equal(warnings.length, 11);
+  assert.match(warnings.at(-1), /: 40$/);
+  for (const warning of warnings) assert.match(warning, /^.{1,200}$/);
 });
 
 test('createTask stores the callback body byte for byte', async () => {
