@@ -119,6 +119,15 @@ describe('the recipes in the docs', () => {
     await until(() => output().includes('published intro.mp4'), output);
   });
 
+  test('the recipe for HTTP tasks starts the second task once, even after a retry', async (t) => {
+    const { url, output } = await reader.start(t, 'chain-http.mjs');
+    const call = () => fetch(`${url}/export`, { method: 'POST', headers: { 'webhook-id': '8-1' } });
+    assert.deepEqual([(await call()).status, (await call()).status], [204, 204]);
+    const { items } = await (await fetch(`${node.url}/v1/tasks?search=${url}/publish`)).json();
+    assert.equal(items.length, 1);
+    await until(async () => (await xcron.executions(items[0].id).next()).value?.state === 'succeeded', output);
+  });
+
   test('the deduplication recipe processes a repeated callback once, even after a restart', async (t) => {
     const run = { 'content-type': 'application/json', 'webhook-id': '7-1' };
     const call = async (url: string): Promise<number> =>
