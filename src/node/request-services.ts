@@ -30,6 +30,7 @@ import { CommandHandler } from './service/command-handler.ts';
 import { BulkCommandRouter, CommandRouter, findCreationOutcome } from './service/command-router.ts';
 import { DiskReserveGuard, type DiskReserveOptions } from './service/disk-reserve.ts';
 import { type AssumedSettings, assumeSettings, type DryRunResult, dryRunWrite } from './service/dry-run.ts';
+import { isFollowUp } from './service/follow-ups.ts';
 import { JobReportHandler } from './service/job-reports.ts';
 import { HEALTH_LEADER_WAIT_MS } from './service/limits.ts';
 import { QueueQueries } from './service/queue-queries.ts';
@@ -106,6 +107,7 @@ export class RequestServices {
       level,
       waitForSenders: (index, taskId) => changeBarrier.waitForSenders(index, scheduler.claims.holdersOf(taskId)),
       recallPreclaim: (execution) => options.dispatcher.recallPreclaim(execution),
+      isFollowUp: (draft, task) => isFollowUp(options, draft, task),
     });
     const leaderForwarder = new LeaderForwarder({ ...options, onClosed: options.writeUnavailableReason });
     this.changeBarrier = changeBarrier;
@@ -234,7 +236,9 @@ export class RequestServices {
     for (const command of commands) {
       const key = getNamespacedKey(command.draft);
       const owner = key === null ? null : await findKeyOwner(this.#options.projection, key);
-      results.push(dryRunWrite(command, owner ?? { task: undefined, past: null }, this.#contextOf(by), proposed));
+      const { task, past = null } = owner ?? {};
+      const found = { task, past, isFollowUp: await isFollowUp(this.#options, command.draft, task) };
+      results.push(dryRunWrite(command, found, this.#contextOf(by), proposed));
     }
     return ok(results);
   }

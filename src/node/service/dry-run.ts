@@ -44,14 +44,14 @@ function listNextRunsMs(task: Task, { nowMs, planner }: DecisionContext): readon
  */
 export function dryRunWrite(
   command: CreateTask | PutTask,
-  { task: owner, past }: Pick<KeyOwner, 'task' | 'past'>,
+  { task: owner, past, isFollowUp }: Pick<KeyOwner, 'task' | 'past'> & { readonly isFollowUp?: boolean },
   current: DecisionContext,
   proposed?: ProposedSettings,
 ): DryRunResult {
   const context = { ...current, ...proposed };
   const key = getNamespacedKey(command.draft);
   if (command.type === 'PutTask') {
-    const verdict = planPut(command, owner, context, past);
+    const verdict = planPut(command, owner, context, past, isFollowUp);
     if (!verdict.ok) return verdict;
     if (verdict.value.kind === 'change' && owner !== undefined) {
       const { changes, changed } = verdict.value;

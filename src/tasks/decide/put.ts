@@ -25,13 +25,15 @@ export type TaskDraftKey = keyof TaskDraft;
 
 /**
  * Compares an upsert request with the newest task that held the key. Any node can do this, and nothing is written if
- * nothing differs. Whether the task is paused is ignored. `purged` is the tombstone of a purged task.
+ * nothing differs. Whether the task is paused is ignored. `purged` is the tombstone of a purged task. `isFollowUp` means
+ * that `mayBeFollowUp` holds and the run's attempt has started.
  */
 export function planPut(
   command: Omit<PutTask, 'type'>,
   holder: Task | undefined,
   context: DecisionContext,
   purged: PurgedTaskRuns | null = null,
+  isFollowUp = false,
 ): Result<PutPlan, Refusal> {
   const { draft, version } = command;
   const task = holder !== undefined && isInScope(holder, command) ? holder : undefined;
@@ -56,7 +58,7 @@ export function planPut(
     : requested;
   // A finished task runs again if any other field has changed.
   const isNewRequest = task.finishedAtMs !== null && changedFields(definition, repeated).length > 0;
-  const wanted = isNewRequest ? requested : repeated;
+  const wanted = isNewRequest || isFollowUp ? requested : repeated;
   const changed = changedFields(definition, wanted);
   if (changed.length === 0) return ok({ kind: 'unchanged' });
   if (task.finishedAtMs === null) return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
@@ -99,6 +101,18 @@ function isRetriedRequest(
 ) {
   if (parsed.kind !== 'once' || schedule.kind !== 'once' || parsed.asked === undefined) return false;
   return parsed.asked === schedule.asked && nowMs <= (finishedAtMs ?? nowMs) + INSTANT_PAST_MAX_MS;
+}
+
+/** Whether the draft has another URL or body for a task whose delay has already produced its run. */
+export function mayBeFollowUp(
+  draft: TaskDraft,
+  { definition: { schedule, callback }, nextAtMs, finishedAtMs }: Task,
+): boolean {
+  if (schedule.kind !== 'once' || schedule.asked === undefined || nextAtMs !== null || finishedAtMs !== null)
+    return false;
+  return (
+    draft.callback.url !== callback.url || normalizeCallback(draft.callback).body !== normalizeCallback(callback).body
+  );
 }
 
 /** Whether a cancelled task would have no due times left. Creating it again would then be rejected as a user error. */

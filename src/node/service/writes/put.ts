@@ -8,17 +8,20 @@ import { findKeyOwner, type KeyOwner } from '../../replication/task-by-key.ts';
 import { refusedOutcome, unchangedOutcome } from './outcomes.ts';
 import { type Leader, type Plan, reply, type Write } from './write.ts';
 
-export function putWrite({ projection, contextOf }: Leader, command: PutTask, by: string): Write {
+export function putWrite({ projection, contextOf, isFollowUp }: Leader, command: PutTask, by: string): Write {
   const key = toNamespacedKey(command.draft.namespace, command.draft.key);
   return {
     lockKey: encodeTaskKeyRowKey(key),
     readBarrier: 'every-attempt',
-    plan: async () => decidePut(command, await findKeyOwner(projection, key), contextOf(by)),
+    async plan() {
+      const owner = await findKeyOwner(projection, key);
+      return decidePut(command, owner, await isFollowUp(command.draft, owner?.task), contextOf(by));
+    },
   };
 }
 
-function decidePut(command: PutTask, owner: KeyOwner | null, context: DecisionContext): Plan {
-  const planned = planPut(command, owner?.task, context, owner?.past);
+function decidePut(command: PutTask, owner: KeyOwner | null, isFollowUp: boolean, context: DecisionContext): Plan {
+  const planned = planPut(command, owner?.task, context, owner?.past, isFollowUp);
   if (!planned.ok) return reply(refusedOutcome(planned.error));
   const plan = planned.value;
   if (plan.kind === 'over') return reply(unchangedOutcome(plan.task));

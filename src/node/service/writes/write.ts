@@ -1,5 +1,5 @@
 import type { LogIndex } from '../../../raft/types.ts';
-import type { ChangeCommand, Command, CommandId, CreateTask } from '../../../tasks/decide/command.ts';
+import type { ChangeCommand, Command, CommandId, CreateTask, TaskDraft } from '../../../tasks/decide/command.ts';
 import type { DecisionContext } from '../../../tasks/decide/decide.ts';
 import type { Execution } from '../../../tasks/execution.ts';
 import type { LogDecision, Precondition } from '../../../tasks/log/entry.ts';
@@ -23,6 +23,7 @@ export interface Leader extends Pick<NodeContext, 'projection' | 'replica' | 'le
    */
   readonly waitForSenders: (index: LogIndex, taskId: TaskId | null) => Promise<boolean>;
   readonly recallPreclaim: (execution: Execution) => boolean;
+  readonly isFollowUp: (draft: TaskDraft, task: Task | undefined) => Promise<boolean>;
 }
 
 export interface Submission {

@@ -1,0 +1,50 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { onceAt, SendingCluster } from '../../sim/hanging/sending-cluster.ts';
+
+const HOST = 'http://app.test';
+const SLOW = { status: 200, afterMs: 4_000 };
+const NEW_BODY = { callback: { url: `${HOST}/check`, body: 2 } };
+
+async function fillSlots(cluster) {
+  await cluster.operate({ type: 'set-target', target: HOST, concurrency: 1 });
+  await cluster.create({ route: `${HOST}/other`, schedule: onceAt(10), respond: () => ({ ...SLOW, afterMs: 6_000 }) });
+}
+
+for (const [
+  title,
+  runs,
+  { change = NEW_BODY, atS = 13, response = SLOW, fields = {}, setUp = undefined, voters = 1 },
+] of [
+  ['another body during the attempt', 2, {}],
+  ['another URL during the attempt', 2, { change: { callback: { url: `${HOST}/next`, body: 1 } }, voters: 3 }],
+  ['another body before the report', 2, { response: { status: 202, afterMs: 1 }, fields: { completion: 'report' } }],
+  ['no change', 1, { change: {} }],
+  ['another name', 1, { change: { name: 'other' } }],
+  ['another body after an early claim', 1, { atS: 11.9 }],
+  ['another body while the run waits at its sender', 1, { setUp: fillSlots }],
+  [
+    'another body before a retry',
+    1,
+    { response: { status: 500, afterMs: 1 }, fields: { retry: { backoff: '1h', backoff_max: '1h' } } },
+  ],
+])
+  test(`a PUT with the same delay and ${title} ${runs === 2 ? 'schedules a follow-up' : 'keeps the due time'}`, async () => {
+    const cluster = new SendingCluster({ voters });
+    const requests = ['check', 'next'].map((path) => cluster.hosts.serve(`${HOST}/${path}`, () => response));
+    const task = { schedule: 'in 10s', callback: { url: `${HOST}/check`, body: 1 }, ...fields };
+    const put = (more) => cluster.send('PUT', '/v1/tasks/key:order', { ...task, ...more });
+    const readSchedule = async () => (await cluster.read('/v1/tasks/key:order')).schedule;
+    await setUp?.(cluster);
+    await cluster.runUntil(2);
+    await put({});
+    const before = await readSchedule();
+    await cluster.runUntil(atS);
+    await put(change);
+    const after = await readSchedule();
+    await cluster.runUntil(atS + 1);
+    await put(change);
+    assert.deepEqual([after !== before, await readSchedule()], [runs === 2, after]);
+    await cluster.runUntil(30);
+    assert.equal(new Set(requests.flat().map(({ runId }) => runId)).size, runs);
+  });
