@@ -4,6 +4,8 @@ import type { Callback, Task, TaskDefinition } from './task.ts';
 /** A shorter body shares a page of 4 KiB with its definition, so leaving it out would save nothing. */
 export const SUMMARIZED_BODY_CHARS_MIN = 4_000;
 
+export const PAYLOAD_SEARCH_NOTE = `Bodies of ${SUMMARIZED_BODY_CHARS_MIN} characters or more are not searched.`;
+
 export const PAYLOAD_PREVIEW_CHARS_MAX = 200;
 
 /** The start of a job's `data`, as JSON text. */

@@ -111,6 +111,45 @@ export function projectionContract(name: string, runs: number, create: Create, d
       assert.equal((await projection.stateHash()).hash, await referenceHash([]));
     });
 
+    test('a payload search finds the same short bodies before and after a flush, in each common spelling', async () => {
+      const bodies = {
+        none: null,
+        plain: '{"order":4711,"to":"Müller/😀"}',
+        php: String.raw`{"to":"M\u00fcller\/\ud83d\ude00"}`,
+        slashes: String.raw`{"to":"Müller\/😀"}`,
+        letters: String.raw`{"to":"M\u00FCller/\uD83D\uDE00"}`,
+        gson: String.raw`"a\u003d1\u0026b"`,
+        go: String.raw`"a=1\u0026b"`,
+        quoted: JSON.stringify('say "5%" in C:\\tmp'),
+        longest: `"${'4711'.padEnd(3_997, 'é')}"`,
+        tooLong: `{"data":"${'4711'.padEnd(3_989, 'x')}"}`,
+      };
+      const expected = {
+        '4711': ['plain', 'longest'],
+        '"ORDER":4711,': ['plain'],
+        '"to":"müller/😀"': ['plain', 'php', 'slashes', 'letters'],
+        'a=1&b': ['gson', 'go'],
+        '"5%" in c:\\t': ['quoted'],
+        '%': ['quoted'],
+        '47_1': [],
+        '4711\0': [],
+        example: [],
+        null: [],
+      };
+      const given = new Scenario();
+      for (const [name, body] of Object.entries(bodies))
+        given.create({ name, callback: { url: 'https://a.example/4711', method: 'POST', headers: {}, body } });
+      await applyNewEntries(given);
+      for (const isFlushed of [false, true]) {
+        if (isFlushed) await reopen(true);
+        for (const [payload, names] of Object.entries(expected))
+          for (const list of ['listTasks', 'listTaskSummaries'] as const) {
+            const found = (await projection[list]({ payload }, null, 100)).map(({ definition }) => definition.name);
+            assert.deepEqual(found, names, `${list} of ${payload}, flushed: ${isFlushed}`);
+          }
+      }
+    });
+
     test('the projection records which conditional writes of each entry were rejected, across flushes, crashes and snapshots', async () => {
       const given = new Scenario().create();
       const created = given.entries[0] as EntryContent;

@@ -4,6 +4,7 @@ import { matchesNameFilter, type NameFilter } from '../../tasks/jobs/name-filter
 import type { TaskState } from '../../tasks/task.ts';
 import type { TaskKeyRef } from '../../tasks/task-name.ts';
 import type { TaskSummary } from '../../tasks/task-summary.ts';
+import { listPayloadSpellings, matchesPayload } from './payload-filter.ts';
 import { compareTaskIds } from './positions.ts';
 import { buildIndexTags, caseFoldAscii, encodeCalendarAsTag, toTaskLabels } from './row-columns.ts';
 
@@ -46,6 +47,8 @@ export interface TaskFilter extends NameFilter {
   readonly search?: string;
   /** `search` ignores the URLs of the tasks whose first tag is this one, unless they have `hasTaskUrl`. */
   readonly hiddenUrlTag?: string;
+  /** Matches tasks whose callback body contains this text (`matchesPayload`). */
+  readonly payload?: string | undefined;
   /** If true, the newest tasks come first. Otherwise tasks are listed in the order of their creation. */
   readonly newestFirst?: boolean;
   /**
@@ -67,6 +70,7 @@ export function createTaskPredicate(filter: TaskFilter): (task: TaskSummary) => 
   const { state, tag, key, calendar, namespace, within, without, group } = filter;
   const { createdFromMs = Number.NEGATIVE_INFINITY, createdToMs = Number.POSITIVE_INFINITY } = filter;
   const search = filter.search === undefined ? undefined : caseFoldAscii(filter.search);
+  const spellings = filter.payload === undefined ? undefined : listPayloadSpellings(filter.payload);
   return (task) => {
     if (state !== undefined && task.state !== state) return false;
     if (key !== undefined && (task.definition.key !== key.key || task.definition.namespace !== key.namespace))
@@ -90,6 +94,7 @@ export function createTaskPredicate(filter: TaskFilter): (task: TaskSummary) => 
     if (filter.limit !== undefined && task.definition.limit !== filter.limit) return false;
     if (filter.target !== undefined && !matchesTarget(filter.target, task.definition)) return false;
     const { callback, ...named } = task.definition;
+    if (spellings !== undefined && !('body' in callback && matchesPayload(callback.body, spellings))) return false;
     const hidesUrl = filter.hiddenUrlTag !== undefined && named.tags[0] === filter.hiddenUrlTag && !named.hasTaskUrl;
     const texts = [hidesUrl ? null : callback.url, named.key, named.name];
     if (search !== undefined && !texts.some((text) => caseFoldAscii(text ?? '').includes(search))) return false;

@@ -4,6 +4,7 @@ import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import { JOB_GROUP_CHARS_MAX } from '../../../tasks/limits.ts';
 import type { TaskState } from '../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../tasks/task-name.ts';
+import { PAYLOAD_SEARCH_NOTE } from '../../../tasks/task-summary.ts';
 import { optionalText } from '../../admin/schema-builders.ts';
 import {
   RESOURCE_NAME_CHARS_MAX,
@@ -41,6 +42,12 @@ export const TASK_FILTER_PARAMETERS = {
   limit_name: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that use this limit. It is as slow as `search`.'),
   calendar: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that have a calendar of this name in `except`.'),
 };
+
+/** Only for the list. A bulk action for order 482 would also change order 14820. */
+export const PAYLOAD_PARAMETER = optionalText(
+  SEARCH_CHARS_MAX,
+  `Like \`search\`, but for the callback body or job payload. ${PAYLOAD_SEARCH_NOTE}`,
+);
 
 export const RECURRING_DESCRIPTION =
   '`true` selects schedules, and `false` one-time tasks. For one-time HTTP tasks, also set `one_time_jobs` to `false`.';

@@ -281,6 +281,7 @@ export const taskPageSchema = closedObject({
         'Whether the scan for `total` stopped at its limit, so more tasks may be failing. Present together with `total`.',
     }),
   ),
+  note: Type.Optional(Type.String({ description: 'With `payload`: which bodies were not searched.' })),
   next_cursor: nullable('string', 'Null on the last page.'),
 });
 
@@ -301,7 +302,7 @@ const attemptSchema = closedObject({
   error: nullable('string', 'The error, if no response was received.'),
   excerpt: nullable(
     'string',
-    'The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report from the target.',
+    'The first 200 bytes of a successful response, 1,024 from both ends of another, or the message of the final report from the target.',
   ),
   report: objectOrNull('The last progress report from the target.', {
     at: timestampSchema('When the report was received.'),

@@ -173,9 +173,11 @@ export class TaskHealthReader {
         toPage(await projection.listTaskSummaries(narrowed, after, BATCH_SIZE, signal));
     }
     const matches = createTaskPredicate(filter);
+    // The cached tasks have no bodies.
+    const mayMatch = createTaskPredicate({ ...filter, payload: undefined });
     const compare = getTaskComparator(filter);
     const ids = unhealthy.tasks
-      .filter(({ task, health }) => health.state === state && matches(task))
+      .filter(({ task, health }) => health.state === state && mayMatch(task))
       .map(({ task }) => task.taskId)
       .sort(compare);
     return async (after: TaskId | null) => {

@@ -7,6 +7,7 @@ import { summarize, type TaskSummary } from '../../../tasks/task-summary.ts';
 import { toKeyParameters } from '../key-tags.ts';
 import { FAILED_TASKS, isTableComplete, LISTED_TASKS, RECURRING_TASKS, type TaskIdTable } from '../listed-tasks.ts';
 import { estimateTaskBytes, type Overlay } from '../overlay.ts';
+import { listPayloadSpellings, matchesPayload } from '../payload-filter.ts';
 import type { ProjectionPage } from '../positions.ts';
 import {
   READ_RESPONSE_CHARS_MAX,
@@ -133,7 +134,7 @@ function changedTasks(
  * Names are compared as lowercase text, which needs no escaping and, unlike LIKE, works for non-ASCII letters. A
  * trigram index would not be much faster, and would slow down task creation.
  *
- * URLs have no column. A URL search scans the definition texts, in smaller pages.
+ * URLs and bodies have no column. A search for them scans the definition texts, in smaller pages.
  */
 export function createTaskSearch(
   database: Database.Database,
@@ -149,8 +150,11 @@ export function createTaskSearch(
     (target: string, namespace: string | null, url: string) =>
       Number(matchesTarget(target, { ...(namespace === null ? {} : { namespace }), callback: { url } })),
   );
+  database.function('matches_payload', { deterministic: true }, (body: string | null, spelling: string) =>
+    Number(matchesPayload(body, [spelling])),
+  );
 
-  /** The SQL depends only on which fields a filter has, so the number of statements is bounded. */
+  /** The SQL depends only on a filter's fields and number of spellings, so the number of statements is bounded. */
   function select(sql: string, parameters: object): TaskId[] {
     const statement = prepared.get(sql) ?? database.prepare<[object], TaskId>(sql).pluck();
     prepared.set(sql, statement);
@@ -167,13 +171,16 @@ export function createTaskSearch(
     const exclusion = filter.excludesOneTimeJobs === true ? planLookup(LISTED_TASKS) : 'none';
     const recurrence = filter.isRecurring === undefined ? 'none' : planLookup(RECURRING_TASKS);
     const readsDefinitions =
-      (filter.search ?? filter.target ?? filter.limit ?? filter.group) !== undefined ||
+      (filter.search ?? filter.payload ?? filter.target ?? filter.limit ?? filter.group) !== undefined ||
       (filter.createdFromMs ?? filter.createdToMs) !== undefined ||
       filter.requiresOneTimeJob === true ||
       exclusion === 'definitions' ||
       recurrence === 'definitions' ||
       ((filter.app ?? filter.job) !== undefined && getRequiredName(filter) === undefined);
     const start = filter.newestFirst === true ? TASK_ID_UPPER_BOUND : 0n;
+    const spellings = filter.payload === undefined ? [] : listPayloadSpellings(filter.payload);
+    // Each spelling takes a pass over the definition, and must not make a step longer.
+    const definitionsMax = Math.ceil(SEARCH_DEFINITIONS_MAX / Math.max(1, spellings.length));
     const parameters = {
       tag: filter.tag ?? null,
       ...(filter.key === undefined ? {} : toKeyParameters(filter.key)),
@@ -184,7 +191,9 @@ export function createTaskSearch(
       state: filter.state ?? null,
       name: filter.name === undefined ? null : caseFoldName(filter.name),
       search: filter.search === undefined ? null : toContainsPattern(filter.search),
-      searchInJson: filter.search === undefined ? null : toContainsPattern(JSON.stringify(filter.search).slice(1, -1)),
+      searchInJson: filter.search === undefined ? null : toJsonPattern(filter.search),
+      ...Object.fromEntries(spellings.map((spelling, at) => [`payload${at}`, spelling])),
+      ...Object.fromEntries(spellings.map((spelling, at) => [`payloadInJson${at}`, toJsonPattern(spelling)])),
       hiddenUrlTag: filter.hiddenUrlTag ?? null,
       namePart: caseFoldName(getRequiredNamePart(filter) ?? ''),
       app: filter.app ?? null,
@@ -195,7 +204,7 @@ export function createTaskSearch(
       createdFromMs: filter.createdFromMs ?? Number.MIN_SAFE_INTEGER,
       createdToMs: filter.createdToMs ?? Number.MAX_SAFE_INTEGER,
       after: BigInt(after ?? start),
-      rows: readsDefinitions ? Math.min(rowsMax, SEARCH_DEFINITIONS_MAX) : rowsMax,
+      rows: readsDefinitions ? Math.min(rowsMax, definitionsMax) : rowsMax,
     };
     const indexes: [TaskIndex, ...TaskIndex[]] = [
       chooseIndex(filter, exclusion, filter.isRecurring === true ? recurrence : 'none'),
@@ -222,6 +231,7 @@ export function createTaskSearch(
 }
 
 const toContainsPattern = (text: string): string => `%${text.replaceAll(/[\\%_]/g, '\\$&')}%`;
+const toJsonPattern = (text: string): string => toContainsPattern(JSON.stringify(text).slice(1, -1));
 
 /** The two statements that scan one index. */
 interface IndexScan {
@@ -304,6 +314,13 @@ function buildScan(filter: TaskFilter, index: TaskIndex, exclusion: TableLookup,
         OR definition ->> '$.definition.hasTaskUrl' IS 1)`;
     // Only the few definitions that contain the text somewhere are parsed.
     conditions.push(summaryMatches(`iif(definition LIKE @searchInJson ESCAPE '\\', ${searched.join(' OR ')}, 0)`));
+  }
+  if (filter.payload !== undefined) {
+    const alternatives = listPayloadSpellings(filter.payload).map(
+      (_, at) => `iif(definition LIKE @payloadInJson${at} ESCAPE '\\' AND json_valid(definition),
+        matches_payload(definition ->> '$.definition.callback.body', @payload${at}), 0)`,
+    );
+    conditions.push(summaryMatches(alternatives.join(' OR ')));
   }
   if (exclusion === 'definitions') conditions.push(definitionMatches(LISTED_TASKS.condition));
   if (recurrence !== 'none') {

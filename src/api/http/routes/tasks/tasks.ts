@@ -18,7 +18,7 @@ import { deriveJobState } from '../../../../tasks/jobs/job-state.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { Task, TaskId, TaskState } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../../../tasks/task-name.ts';
-import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import { PAYLOAD_SEARCH_NOTE, type TaskSummary } from '../../../../tasks/task-summary.ts';
 import type { JsonOf } from '../../../admin/schema-builders.ts';
 import { checkMaskedChange } from '../../auth/masked-alerts.ts';
 import {
@@ -57,6 +57,7 @@ import {
 } from '../../requests/shared-parameters.ts';
 import { draftTask, draftTaskChanges } from '../../requests/task-draft.ts';
 import {
+  PAYLOAD_PARAMETER,
   parseTaskFilter,
   QUEUED_DESCRIPTION,
   TASK_FILTER_PARAMETERS,
@@ -331,6 +332,7 @@ const listTasks = defineRoute({
   query: buildPageQuerySchema(TASK_PAGE_LIMITS, {
     state: Type.Optional(enumSchema<TaskState>(['scheduled', 'paused', 'completed', 'cancelled'])),
     ...TASK_FILTER_PARAMETERS,
+    payload: PAYLOAD_PARAMETER,
     queued: Type.Optional(enumSchema(['true'], QUEUED_DESCRIPTION)),
     order: Type.Optional(
       enumSchema(
@@ -371,6 +373,7 @@ const listTasks = defineRoute({
     const filter = {
       ...parsed.value,
       ...(query.notifications === 'false' ? { without: NOTIFICATION_TAG } : {}),
+      payload: query.payload,
       newestFirst: query.order === 'newest',
     };
     const display = {
@@ -381,23 +384,33 @@ const listTasks = defineRoute({
       requiresQueued: query.queued !== undefined,
       showsHealth: (query.runs ?? health) !== undefined,
     };
-    if (query.failing !== undefined) {
-      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingTaskCursor);
-      if (!page.ok) return page.error;
-      return listFailing(context, { ...display, limit: page.value.limit, filter }, page.value.after);
-    }
-    if (query.order === 'next') {
-      const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeDueCursor);
-      if (!page.ok) return page.error;
-      return listByNextRun(context, { ...display, limit: page.value.limit, filter }, page.value.after);
-    }
-    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
-    if (!page.ok) return page.error;
-    if (health === undefined)
-      return listPage(context, { ...display, limit: page.value.limit, filter }, page.value.after);
-    return listByHealth(context, { ...display, health, limit: page.value.limit, filter }, page.value.after);
+    const listed = await listInRequestedOrder(context, query, { ...display, filter });
+    if ('failed' in listed || query.payload === undefined) return listed;
+    return { ...listed, page: { note: PAYLOAD_SEARCH_NOTE, ...listed.page } };
   },
 });
+
+async function listInRequestedOrder(
+  context: ApiContext,
+  query: Readonly<Record<string, string | undefined>>,
+  options: Omit<ListOptions, 'limit'>,
+): Promise<TaskPage | ApiError> {
+  const { health } = options;
+  if (query.failing !== undefined) {
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeFailingTaskCursor);
+    if (!page.ok) return page.error;
+    return listFailing(context, { ...options, limit: page.value.limit }, page.value.after);
+  }
+  if (query.order === 'next') {
+    const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeDueCursor);
+    if (!page.ok) return page.error;
+    return listByNextRun(context, { ...options, limit: page.value.limit }, page.value.after);
+  }
+  const page = parsePageQuery(query, TASK_PAGE_LIMITS, decodeTaskCursor);
+  if (!page.ok) return page.error;
+  if (health === undefined) return listPage(context, { ...options, limit: page.value.limit }, page.value.after);
+  return listByHealth(context, { ...options, health, limit: page.value.limit }, page.value.after);
+}
 
 /**
  * Builds a page of tasks in ID order. Tasks are read in batches, so that the page size and memory use stay bounded
