@@ -24,6 +24,7 @@ import {
   SHUTDOWN_POLL_INTERVAL_MS,
 } from './limits.ts';
 import { buildOpenApiDocument } from './openapi.ts';
+import { toPortableDocument } from './portable-openapi.ts';
 import type { TaskDefaults } from './requests/task-draft.ts';
 import { apiError } from './responses/api-error.ts';
 import { stringifyAs } from './responses/checked-json.ts';
@@ -293,7 +294,7 @@ function buildRoutes(
     success: { status: 200, description: 'OpenAPI 3.1.', schema: documentSchema },
     errors: [],
     handle() {
-      document ??= stringifyAs(documentSchema, buildOpenApiDocument(routes, version, basePath));
+      document ??= stringifyAs(documentSchema, toPortableDocument(buildOpenApiDocument(routes, version, basePath)));
       return { status: 200, body: document };
     },
   });

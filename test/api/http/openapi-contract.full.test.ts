@@ -3,13 +3,14 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
+import { buildOpenApiDocument } from '../../../src/api/http/openapi.ts';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/api/http/responses/error-catalogue.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 import { SEED_OFFSET } from '../../support/seeds.ts';
 import { isThorough } from '../../support/thorough.ts';
 import { createManualClock } from './manual-clock.ts';
 import { mostlyValidValues, type RequestSchema } from './schema-arbitraries.ts';
-import { createTestServer, jsonBodyOf, type TestResponse, type TestServer } from './test-server.ts';
+import { createTestServer, type TestResponse, type TestServer } from './test-server.ts';
 
 /**
  * Contract test for /openapi.json. Requests are generated from the document, most valid and some almost valid, and the
@@ -108,8 +109,9 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
   'the key in a body is that of the path': [/\/key must be the same/, /`key` in the body must be the same/],
 };
 
-async function readDocument({ inject }: TestServer): Promise<readonly DocumentedRoute[]> {
-  const { paths, components } = jsonBodyOf(await inject('GET', '/openapi.json')) as {
+/** Returns the exact document. The published one omits the constraints that break generated clients. */
+function readDocument({ http }: TestServer): readonly DocumentedRoute[] {
+  const { paths, components } = buildOpenApiDocument(http.routes, '', '') as {
     readonly paths: Readonly<Record<string, Readonly<Record<string, DocumentedRoute>>>>;
     readonly components: { readonly schemas: Readonly<Record<string, unknown>> };
   };
@@ -225,7 +227,7 @@ randomizedTest('the server accepts requests that /openapi.json allows and reject
   });
   const mismatches: string[] = [];
   let requestCount = 0;
-  for (const one of await readDocument(server)) {
+  for (const one of readDocument(server)) {
     const { method, path, parameters = [], requestBody } = one;
     const checks = parameters.map(({ schema }) => Compile(schema as TSchema));
     const bodyCheck = Compile((requestBody?.content['application/json'].schema ?? {}) as TSchema);
@@ -263,7 +265,7 @@ randomizedTest('the server accepts requests that /openapi.json allows and reject
 
 test('/openapi.json and the server both allow a deadline for a worker task but not for an HTTP task', async () => {
   const server = createTestServer();
-  const described = await readDocument(server);
+  const described = readDocument(server);
   const body = described.find(({ method, path }) => method === 'POST' && path === '/v1/tasks')?.requestBody;
   const check = Compile(body?.content['application/json'].schema as unknown as TSchema);
   for (const [url, status] of [

@@ -192,7 +192,8 @@ export const taskCreateBodySchema = closedObject(
 export const taskUpdateBodySchema = closedObject({
   key: Type.Optional(fields.key),
   name: Type.Optional(fields.name),
-  tags: Type.Optional(fields.tags),
+  // Unless a list is nullable, a generated Java client sends [] when it is unset, which would remove the tags.
+  tags: Type.Optional(Type.Unsafe<string[] | null>(nullable(fields.tags))),
   schedule: Type.Optional(fields.schedule),
   timezone: Type.Optional(fields.timezone),
   dst: Type.Optional(fields.dst),
@@ -229,7 +230,7 @@ export const taskUpdateBodySchema = closedObject({
 export const originalApiCreateBodySchema = Type.Object(
   {
     type: Type.Unsafe<1 | 2 | '1' | '2'>({
-      type: ['number', 'string'],
+      type: ['integer', 'string'],
       enum: [1, 2, '1', '2'],
       description: '`1` for periodic, `2` for once. The value has no effect: `format` determines the schedule.',
     }),
