@@ -104,7 +104,7 @@ async function checkLateFatalError(t: TestContext, apache: Apache): Promise<void
   await node.admin.run(id);
   for (const { result, error, excerpt } of await waitForAttempts(node, id, 2)) {
     assert.deepEqual([result, error], ['failed', 'response_rejected']);
-    assert.match(excerpt ?? '', /^.*200.*contains.*Import finished.*\nimported/);
+    assert.match(excerpt ?? '', /^.*200.*not_contains.*\nFatal error/);
   }
   const alert = await waitFor(
     () => alerts.received[0],
@@ -113,7 +113,7 @@ async function checkLateFatalError(t: TestContext, apache: Apache): Promise<void
   assert.match(alert.body, /response_rejected/);
 
   await node.admin.update(id, {
-    success_if: { not_contains: ['Fatal error'], contains: null },
+    success_if: { not_contains: null },
     retry: { attempts: 1 },
   });
   await node.admin.run(id);
@@ -122,10 +122,13 @@ async function checkLateFatalError(t: TestContext, apache: Apache): Promise<void
       (await Array.fromAsync(node.admin.executions(id))).find(({ run, state }) => run === 2 && state === 'failed'),
     () => 'the second run has not failed',
   );
-  assert.match(second.attempts[0]?.excerpt ?? '', /^.*not_contains.*Fatal error/);
+  assert.match(
+    second.attempts[0]?.excerpt ?? '',
+    /^.*contains.*Import finished.*\nimported[\s\S]*\[…\][\s\S]*Fatal error/,
+  );
 
   writeFileSync(join(apache.documentRoot, 'import-library.php'), '<?php');
-  await node.admin.update(id, { success_if: { contains: ['Import finished'] } });
+  await node.admin.update(id, { success_if: { not_contains: ['Fatal error'] } });
   await node.admin.run(id);
   await node.waitForSuccess(id);
 }

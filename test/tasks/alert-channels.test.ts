@@ -20,7 +20,11 @@ test('a mail names the task and the event, and has the response once and a link'
   const rule = 'Status 200, but success_if.json failed: code is not 0';
   for (const [response, cause] of [
     [{ status: 500, excerpt: 'no\r\ndatabase' }, 'the target responded with 500: no database'],
-    [{ status: 400, excerpt: 'x'.repeat(900) }, `the target responded with 400: ${'x'.repeat(199)}…`],
+    [
+      { status: 400, excerpt: 'x'.repeat(900) },
+      `the target responded with 400: ${'x'.repeat(200)} […] ${'x'.repeat(300)}`,
+    ],
+    [{ status: 400, excerpt: `${'x'.repeat(900)}\n[…]` }, `the target responded with 400: ${'x'.repeat(199)}…`],
     [{ status: 302, excerpt: 'Go to /?token=1' }, 'the target responded with 302'],
     [{ status: 401, excerpt: 'Redirects to https://a.example/?token=1' }, 'the target responded with 401'],
     [{ verdict: 'mismatch', excerpt: `${rule}\n{"code":7}` }, `the response was rejected (${rule}): {"code":7}`],

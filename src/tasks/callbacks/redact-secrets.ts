@@ -42,12 +42,16 @@ export function redactSecrets(text: string, exposed: ExposedSecrets): string {
 
 /** A part of this length identifies a value, wherever a target or xcron has cut it. */
 const FRAGMENT_CHARS = 8;
+/** Stands for the omitted part of a stored excerpt, so it must not change. */
+export const CUT_MARK = '[…]';
+/** The remains of a nested escape can stand between a cut and the part of a value. */
+const CUT_DISTANCE_CHARS_MAX = 24;
 /** Keeps all offsets: only this letter has a longer lower case. */
 const foldCase = (text: string): string => text.replaceAll('İ', 'i').toLowerCase();
 
 /**
- * Replaces with `*` each value, each fragment of one, and a prefix at the end of the text, in any case and escaping.
- * `phrases` are replaced only as a whole.
+ * Replaces with `*` each value, each fragment of one, and what remains of one at the end of the text or beside a
+ * `CUT_MARK`, in any case and escaping. `phrases` are replaced only as a whole.
  */
 export function maskValues(text: string, values: readonly string[], phrases: readonly string[] = []): string {
   if (values.length + phrases.length === 0) return text.toWellFormed();
@@ -67,15 +71,21 @@ export function maskValues(text: string, values: readonly string[], phrases: rea
     search(folded.unescaped, foldCase(phrase), unescaped.unfinishedAt, (from, end, isTruncated) => {
       if (!isTruncated) mark(unescaped.from[from], unescaped.to[end - 1]);
     });
-  for (let chars = PARTIAL_SECRET_CHARS_MIN; chars <= FRAGMENT_CHARS; chars += 1)
+  const hasCut = (from: number): boolean =>
+    unescaped.text.substring(from, from + CUT_DISTANCE_CHARS_MAX).includes(CUT_MARK);
+  for (let chars = PARTIAL_SECRET_CHARS_MIN; chars <= FRAGMENT_CHARS; chars += 1) {
+    const prefixes = new Set(forms.map((form) => form.slice(0, chars)));
+    const suffixes = new Set(forms.map((form) => form.slice(-chars)));
     for (let at = 0, end = chars; end <= text.length; at += 1, end += 1) {
       if (fragments.has(folded.raw.slice(at, end))) mark(at, end);
       if (end > unescaped.text.length) continue;
       const part = folded.unescaped.slice(at, end);
-      const mayBeCut = end === unescaped.unfinishedAt || end === unescaped.text.length;
-      const isCut = mayBeCut && forms.some((form) => form.startsWith(part));
-      if (isCut || fragments.has(part)) mark(unescaped.from[at], unescaped.to[end - 1]);
+      const isLast = end === unescaped.unfinishedAt || end === unescaped.text.length;
+      const lacksEnd = prefixes.has(part) && (isLast || hasCut(end));
+      const lacksStart = suffixes.has(part) && hasCut(at - CUT_DISTANCE_CHARS_MAX);
+      if (lacksEnd || lacksStart || fragments.has(part)) mark(unescaped.from[at], unescaped.to[end - 1]);
     }
+  }
   return replaceMatches(text, matches).toWellFormed();
 }
 
@@ -94,6 +104,9 @@ export const redactMessage = (text: string, exposed: ExposedSecrets): string =>
     .split(TRUNCATION_MARK, TRUNCATED_PARTS_MAX)
     .map((part) => redactSecrets(part, exposed))
     .join(TRUNCATION_MARK);
+
+/** Whether `redactMessage` drops the end of this text. */
+export const hasTooManyParts = (text: string): boolean => text.split(TRUNCATION_MARK).length > TRUNCATED_PARTS_MAX;
 
 /** The secrets in a text, indexed by start offset: the end offset and the replacement of each. */
 interface Matches {

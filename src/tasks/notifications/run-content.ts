@@ -1,6 +1,6 @@
 import { toSingleLine } from '../../lib/text/untrusted-text.ts';
 import { destinationOf, originOf } from '../callbacks/destination.ts';
-import { maskValues } from '../callbacks/redact-secrets.ts';
+import { CUT_MARK, maskValues } from '../callbacks/redact-secrets.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType } from '../jobs/job-type.ts';
 import { maskUrl } from '../retries/outage.ts';
@@ -48,14 +48,25 @@ function buildRunBody(
 const thrownErrorOf = (end: RunEndEvent) =>
   hasFailure(end) && end.errorType ? { type: end.errorType, message: end.excerpt ?? '' } : null;
 
-const EXCERPT_CHARS_MAX = 200;
+const EXCERPT_START_CHARS = 200;
+/** Enough for an error message and the short stack that follows it. */
+const EXCERPT_END_CHARS = 300;
 const LABEL_CHARS_MAX = 120;
-const LATEST_TEXT_CHARS_MAX = 500;
+const LATEST_TEXT_CHARS_MAX = 500 + EXCERPT_END_CHARS;
 /** The words of a verdict before it quotes the rule, which can hold a token. */
 const VERDICT_START = /^Status \d+, but success_if(?:\.\w+ failed: [^"\n]*| cannot check a body)/;
 
+/** The error can be at either end. The excerpt must already be masked. */
+function shortenExcerpt(excerpt: string): string {
+  if (excerpt.endsWith(CUT_MARK)) return toSingleLine(excerpt, EXCERPT_START_CHARS);
+  const characters = [...toSingleLine(excerpt)];
+  const excess = characters.length - EXCERPT_START_CHARS - EXCERPT_END_CHARS;
+  if (excess > 0) characters.splice(EXCERPT_START_CHARS, excess, ` ${CUT_MARK} `);
+  return characters.join('');
+}
+
 const appendExcerpt = (cause: string | null, excerpt: string): string =>
-  [cause, toSingleLine(excerpt, EXCERPT_CHARS_MAX)].filter(Boolean).join(': ');
+  [cause, shortenExcerpt(excerpt)].filter(Boolean).join(': ');
 
 /** An alert hides what its route hides, although the stored excerpt has it. */
 function describeFailure(task: TaskSummary, end: RunEndEvent): string | null {

@@ -182,7 +182,7 @@ test('a huge response body is read only up to the limit, and the HTTP status sti
     assert.ok(outcome.kind === 'response', JSON.stringify(outcome));
     assert.equal(outcome.status, status);
     const note = 'The response was cut after 64 MiB, so the target may not have finished.\n';
-    assert.equal(outcome.excerpt, status === 200 ? note.padEnd(200, 'z') : 'z'.repeat(1_024));
+    assert.equal(outcome.excerpt, status === 200 ? note.padEnd(200, 'z') : `${'z'.repeat(1_017)}\n[…]`);
     assert.equal(sender.counts.connections, 0);
     assert.equal(written < 32 * 1_048_576, status === 500);
   }

@@ -9,21 +9,26 @@ import { CharsetDecoder, decodeBody, PRESCAN_BYTES } from './charset.ts';
 const JSON_DEPTH_MAX = 256;
 /** Enough to recognize a secret that reaches into a match. The usual excerpt shows a match that begins earlier. */
 const CONTEXT_CHARS = 128;
-const PASSAGE_CHARS_MAX = 4_096;
+export const PASSAGE_CHARS_MAX = 4_096;
 /** After an invalid sequence, Node's decoders for GBK, EUC-JP and ISO-2022-JP throw if the next chunk is tiny. */
 const LAST_CHUNK_BYTES_MIN = 16;
 
-/** A forbidden text, and the passage of the body around it, which is not redacted. */
-export interface TextMatch {
-  readonly text: string;
+/** A part of the body, which is not redacted. */
+export interface Passage {
   readonly passage: string;
   readonly charset: string;
+}
+
+/** A forbidden text, and the passage around it. */
+export interface TextMatch extends Passage {
+  readonly text: string;
 }
 
 export interface Rejection {
   readonly verdict: Exclude<RuleVerdict, 'status_allowed'>;
   /** Continues "Status 200, but". It never quotes the body. */
   readonly reason: string;
+  readonly hasForbiddenText?: true;
   readonly match?: TextMatch;
 }
 
@@ -42,6 +47,8 @@ class TextSearch {
   readonly missing: Set<string>;
   /** The passage around the first match of each forbidden text. */
   readonly passages = new Map<string, string>();
+  /** At least the last `PASSAGE_CHARS_MAX` characters. It is rarely shortened, because that copies the text. */
+  ending = '';
   readonly #forbidden: readonly string[];
   readonly #tailChars: number;
   #tail = '';
@@ -63,6 +70,8 @@ class TextSearch {
         this.passages.set(text, recent.slice(at - CONTEXT_CHARS).slice(0, PASSAGE_CHARS_MAX));
     }
     this.#tail = recent.slice(-this.#tailChars);
+    if (this.ending.length > 2 * PASSAGE_CHARS_MAX) this.ending = this.ending.slice(-PASSAGE_CHARS_MAX);
+    this.ending = recent.length >= PASSAGE_CHARS_MAX ? recent : this.ending + part;
   }
 }
 
@@ -95,13 +104,20 @@ export class StreamCheck {
     return this.#decoder;
   }
 
+  /** The last passage of the body, after `finish`. */
+  get ending(): Passage {
+    const { choice = 'declared', charset = 'utf-8' } = this.#decoder ?? {};
+    return { passage: this.#searches[choice].ending.slice(-PASSAGE_CHARS_MAX).toWellFormed(), charset };
+  }
+
   /** A caller that has the whole body passes it here instead of appending it. */
   finish(rest = this.#pending): Rejection | null {
     const { choice, charset, hasInvalidBytes } = this.#search(rest, true);
     const { missing, passages } = this.#searches[choice];
     const forbidden = this.#rule.notContains?.find((text) => !missing.has(text));
     if (forbidden !== undefined) {
-      const rejection = rejectMismatch('not_contains', `the body contains ${JSON.stringify(forbidden)}`);
+      const cause = `the body contains ${JSON.stringify(forbidden)}`;
+      const rejection: Rejection = { ...rejectMismatch('not_contains', cause), hasForbiddenText: true };
       // The copy frees the body's text, and repairs a surrogate pair that was cut.
       const passage = Buffer.from(passages.get(forbidden) ?? '').toString();
       return passage === '' ? rejection : { ...rejection, match: { text: forbidden, passage, charset } };

@@ -11,8 +11,9 @@ import { checkBody, type Rejection, rejectUnchecked, StreamCheck } from './body-
 import { decodeBody } from './charset.ts';
 import type { CheckQueue } from './check-queue.ts';
 import { type BodyBytes, COMPRESSED_BYTES_MAX, decompress, parseCodings } from './decompress.ts';
+import type { BodyText } from './failure-excerpt.ts';
 import { extractVisibleText, HTML_SOURCE_BYTES_MAX, isHtml, SUCCESS_HTML_SOURCE_BYTES_MAX } from './html-text.ts';
-import { excerptMatch } from './match-excerpt.ts';
+import { excerptEnding, excerptMatch } from './passages.ts';
 import { RESPONSE_EXCERPT_BYTES_MAX, SUCCESS_EXCERPT_BYTES_MAX, truncateToBytes } from './response.ts';
 
 export const BYTES_PER_MIB = 1_024 * 1_024;
@@ -22,6 +23,8 @@ const BUFFERED_BYTES_MAX = BYTES_PER_MIB;
 const SMALL_BODY_BYTES_MAX = 16_384;
 /** Enough for a result that exceeds its limit, even in UTF-16 with a byte order mark. */
 const RESULT_SOURCE_BYTES_MAX = 2 * (RESULT_BYTES_MAX + 4);
+/** A failed response up to this size is decoded and redacted in one piece. */
+const FAILURE_SOURCE_BYTES_MAX = HTML_SOURCE_BYTES_MAX;
 /** Large, because each outgrown buffer is garbage, whereas pages that are never written take no memory. */
 const GROWTH_FACTOR = 64;
 const EMPTY = Buffer.alloc(0);
@@ -41,9 +44,7 @@ interface BodyOptions {
   readonly readBytesMax: number;
 }
 
-export interface ResponseBody {
-  /** The text from its start or from a forbidden text, for the excerpt. The caller must redact it. */
-  readonly text: string | null;
+export interface ResponseBody extends BodyText {
   /** The run's result, redacted. */
   readonly output: string | null;
   readonly rejection: Rejection | null;
@@ -72,6 +73,7 @@ export class BodyReader {
     const htmlBytesMax = hasSuccessStatus && rule === null ? SUCCESS_HTML_SOURCE_BYTES_MAX : HTML_SOURCE_BYTES_MAX;
     this.#decodedBytesMax = Math.max(
       this.#isHtml ? htmlBytesMax : RESPONSE_EXCERPT_BYTES_MAX,
+      hasSuccessStatus ? 0 : FAILURE_SOURCE_BYTES_MAX,
       isResult ? RESULT_SOURCE_BYTES_MAX : 0,
       isBuffered ? BUFFERED_BYTES_MAX : 0,
     );
@@ -124,8 +126,31 @@ export class BodyReader {
     const rejection = rule === null ? null : this.#check(rule, body, isComplete);
     const isSuccess = hasSuccessStatus && rejection === null;
     const output = isSuccess && isResult ? this.#readResult(body) : null;
+    if (isSuccess) return { text: this.#readStart(body, true), output, rejection };
     const matched = rejection?.match && excerptMatch(rejection.match, this.#isHtml, exposed);
-    return { text: matched ?? this.#readText(body, isSuccess), output, rejection };
+    return { ...(matched ?? this.#readFailure(body, isComplete)), output, rejection };
+  }
+
+  #readFailure(body: BodyBytes, isComplete: boolean): BodyText {
+    const { bytes, extent } = body;
+    const { exposed } = this.#options;
+    if (bytes.length === 0) return { text: this.#readStart(body, false) };
+    if (extent === 'whole' && bytes.length <= FAILURE_SOURCE_BYTES_MAX) {
+      const text = this.#decode(bytes, true);
+      return { text: this.#isHtml ? extractVisibleText(text, exposed, Infinity) : text };
+    }
+    const text = this.#readStart(body, false);
+    // The place where reading stopped says nothing about the error.
+    if (this.#stream === null ? extent !== 'whole' : !isComplete) return { text, ending: '' };
+    const stream = this.#stream ?? new StreamCheck({}, this.#contentType);
+    if (this.#stream === null) stream.finish(bytes);
+    return excerptEnding(text, stream.ending, this.#isHtml, exposed);
+  }
+
+  #decode(bytes: Buffer, isWhole: boolean): string {
+    const { exposed } = this.#options;
+    const decoded = decodeBody(bytes, this.#contentType, isWhole);
+    return exposed === null ? decoded : chooseRedactableText(decoded, bytes, exposed);
   }
 
   #check(rule: SuccessRule, { bytes, extent }: BodyBytes, isComplete: boolean): Rejection | null {
@@ -137,14 +162,13 @@ export class BodyReader {
     return rejectUnchecked(`${cause} and exceeds ${BUFFERED_BYTES_MAX / BYTES_PER_MIB} MiB`);
   }
 
-  #readText({ bytes, extent }: BodyBytes, isSuccess: boolean): string | null {
+  #readStart({ bytes, extent }: BodyBytes, isSuccess: boolean): string | null {
     if (bytes.length === 0) return extent === 'whole' ? null : '(the compressed body cannot be decoded)';
     const { exposed } = this.#options;
     const htmlBytesMax = isSuccess ? SUCCESS_HTML_SOURCE_BYTES_MAX : HTML_SOURCE_BYTES_MAX;
     const bytesMax = this.#isHtml ? htmlBytesMax : RESPONSE_EXCERPT_BYTES_MAX;
     const start = bytes.length > bytesMax ? bytes.subarray(0, bytesMax) : bytes;
-    const decoded = decodeBody(start, this.#contentType, extent === 'whole' && start === bytes);
-    const text = exposed === null ? decoded : chooseRedactableText(decoded, start, exposed);
+    const text = this.#decode(start, extent === 'whole' && start === bytes);
     if (!this.#isHtml) return truncateToBytes(text, bytesMax);
     return extractVisibleText(text, exposed, isSuccess ? SUCCESS_EXCERPT_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX);
   }

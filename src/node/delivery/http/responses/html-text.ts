@@ -25,6 +25,12 @@ export function extractVisibleText(source: string, exposed: ExposedSecrets | nul
   return text === '' ? null : truncateToBytes(text, bytesMax);
 }
 
+/** Removes the rest of the hidden element or the tag in which a part of a page begins. */
+export function skipOpenMarkup(source: string): string {
+  const first = /<(\/?)(?:script|style|template)[\s/>]/i.exec(source);
+  return first?.[1] ? source.slice(first.index) : source.replace(/^[^<>\n]{0,256}>/, '');
+}
+
 const COMMENT = /<!--.*?(?:-->|$)/;
 const HIDDEN_ELEMENT = /<(script|style|template)[\s/>].*?(?:<\/\1(?=[\s/>])[^>]*>?|$)/;
 /** A quoted attribute value may contain `>`. */
@@ -55,6 +61,7 @@ const TOKEN = new RegExp([MARKUP, CHARACTER_REFERENCE, WORD].map(({ source }) =>
 
 /** Returns an offset before which the source has `charsMin` visible characters, or else the length of the source. */
 function findTextEnd(source: string, charsMin: number): number {
+  if (charsMin >= source.length) return source.length;
   let chars = 0;
   for (const match of source.matchAll(TOKEN)) {
     const [token, _hidden, _tag, digits, name, word] = match;

@@ -305,7 +305,7 @@ describe('secrets in headers', () => {
       const outcome = await sendAndWait(sender, request);
       assert.ok(outcome.kind === 'response' && outcome.excerpt !== null);
       assert.doesNotMatch(outcome.excerpt, /top/);
-      assert.match(outcome.excerpt, at === 3 ? /^x+$/ : /secret:token/);
+      assert.match(outcome.excerpt, /secret:token/);
     }
   });
 

@@ -13,6 +13,7 @@ import {
   type ResponseHeaders,
 } from '../../../../../src/node/delivery/http/responses/body-reader.ts';
 import { CheckQueue } from '../../../../../src/node/delivery/http/responses/check-queue.ts';
+import { buildFailureExcerpt } from '../../../../../src/node/delivery/http/responses/failure-excerpt.ts';
 import { type ExposedSecrets, formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-field.ts';
 import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
@@ -204,8 +205,8 @@ test('a secret is redacted in every charset, also under a wrong label', async (t
 
 test('under a wrong label, a secret that the excerpt cuts off is removed', async (t) => {
   const start = 'x'.repeat(500);
-  const { excerpt } = await receive(t, 500, 'text/plain', [toUtf16(start + SECRET)]);
-  assert.equal(excerpt, start);
+  const { excerpt } = await receive(t, 500, 'text/plain', [toUtf16(start + SECRET + 'x'.repeat(40_000))]);
+  assert.equal(excerpt, `${start}\n[…]`);
 });
 
 test('a result is redacted in its charset, and is invalid if that charset garbles a secret', async (t) => {
@@ -287,9 +288,12 @@ test('an excerpt that starts at a match shows no part of a secret', async (t) =>
   for (const secret of ['k/ERR/Zq', `${'k/'.repeat(2_000)}ERR/Zq`, `k/ERR${'/Zq'.repeat(2_000)}`])
     for (const echo of [secret, encodeURIComponent(secret), secret.replaceAll('/', '&#47;'), `\x81${secret}`])
       for (const type of ['text/html', 'text/plain; charset=gbk']) {
-        const reader = createReader({ notContains: ['ERR'] }, { 'content-type': type }, new Map([['key', [secret]]]));
+        const exposed = new Map([['key', [secret]]]);
+        const reader = createReader({ notContains: ['ERR'] }, { 'content-type': type }, exposed);
         reader.append(Buffer.from(`${LOG}${echo} ERR ${echo}.`, 'latin1'));
-        assert.doesNotMatch((await reader.finish(true)).text ?? '', /Zq|k\//);
+        const response = { ...(await reader.finish(true)), notes: [], challenge: '' };
+        for (const hasForbiddenText of [true, false])
+          assert.doesNotMatch(buildFailureExcerpt({ ...response, hasForbiddenText }, exposed) ?? '', /Zq|k\//);
       }
 });
 

@@ -27,13 +27,13 @@ test('a compressed response is stored as text, and only its start is decoded', a
   const bomb = Buffer.alloc(20_000_000, 'a');
   for (const [encoding, compress] of CODINGS) {
     assert.equal(await readExcerpt(t, encoding, compress(Buffer.from('no café'))), 'no café', encoding);
-    assert.equal(await readExcerpt(t, encoding, compress(bomb)), 'a'.repeat(1_024), encoding);
+    assert.equal(await readExcerpt(t, encoding, compress(bomb)), `${'a'.repeat(1_017)}\n[…]`, encoding);
     assert.equal(await readExcerpt(t, encoding, compress(Buffer.alloc(0))), null, encoding);
   }
 });
 
 test('a truncated, mislabelled or corrupt body still yields the response', async (t) => {
-  assert.equal(await readExcerpt(t, 'gzip', gzipSync('no database').subarray(0, -8)), 'no database');
+  assert.equal(await readExcerpt(t, 'gzip', gzipSync('no database').subarray(0, -8)), 'no database\n[…]');
   for (const encoding of ['gzip', 'zstd', 'identity', 'utf-8'])
     assert.equal(await readExcerpt(t, encoding, Buffer.from('plain text')), 'plain text', encoding);
   assert.equal(await readExcerpt(t, 'gzip', Buffer.alloc(20, 0xff)), '(the compressed body cannot be decoded)');

@@ -43,13 +43,13 @@ async function readExcerpt(t: TestContext, source: string, page: Page = {}): Pro
 test('an HTML response is stored as its visible text, after a success too', async (t) => {
   const source = `<!DOCTYPE html><html><head><title>Error</title>${STYLE}</head>\n<body><h1>No <b>database</b></h1>`;
   for (const status of [200, 500]) assert.equal(await readExcerpt(t, source, { status }), 'Error\nNo database');
-  assert.equal(await readExcerpt(t, source, { type: 'text/plain' }), source.slice(0, 1_024));
+  assert.match((await readExcerpt(t, source, { type: 'text/plain' })) ?? '', /^<!DOCTYPE html>.*\[…\].*<\/h1>$/s);
   assert.equal(await readExcerpt(t, `${STYLE}<div id="app"></div>`), null);
 });
 
-test('the visible text has the limits of any excerpt, and comes from the start of the source', async (t) => {
+test('the visible text has the limits of any excerpt', async (t) => {
   const source = `${STYLE}<p>${'é'.repeat(5_000)}`;
-  assert.equal(await readExcerpt(t, source), 'é'.repeat(512));
+  assert.equal(await readExcerpt(t, source), `${'é'.repeat(203)}\n[…]\n${'é'.repeat(305)}`);
   assert.equal(await readExcerpt(t, source, { status: 200 }), 'é'.repeat(100));
   assert.equal(await readExcerpt(t, `early${' '.repeat(5_000_000)}late`, { status: 200 }), 'early');
 });
@@ -108,10 +108,14 @@ test('a limit that cuts a secret leaves no part of it', async (t) => {
   ] as const) {
     for (const start of ['open-ses', 'open<i>-ses<', 'open<i>-ses&#9']) {
       const source = `Bad: ${start}`.padStart(sourceBytesMax);
-      assert.equal((await readExcerpt(t, `${source}ame-now`, { secret, status }))?.trim(), 'Bad:', start);
+      assert.equal(
+        (await readExcerpt(t, `${source}ame-now`, { secret, status }))?.replace(/\s/g, ''),
+        status === 200 ? 'Bad:' : 'Bad:[…]',
+        start,
+      );
     }
     const excerpt = await readExcerpt(t, `${'x'.repeat(bytesMax - 8)}open<i>-sesame-now`, { secret, status });
-    assert.match(excerpt ?? '', /^x+(\$\{secret)?$/);
+    assert.match(excerpt ?? '', status === 200 ? /^x+(\$\{secret)?$/ : /^x+\n\[…\]\nx+\$\{secret:token\}$/);
   }
 });
 

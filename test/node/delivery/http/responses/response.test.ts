@@ -21,7 +21,7 @@ const createExcerptReader = (): BodyReader =>
   new BodyReader({
     origin: 'http://app.test',
     headers: {},
-    hasSuccessStatus: false,
+    hasSuccessStatus: true,
     isResult: false,
     rule: null,
     exposed: null,
