@@ -392,7 +392,7 @@ const listTasks = defineRoute({
 
 async function listInRequestedOrder(
   context: ApiContext,
-  query: Readonly<Record<string, string | undefined>>,
+  query: Readonly<Record<string, string>>,
   options: Omit<ListOptions, 'limit'>,
 ): Promise<TaskPage | ApiError> {
   const { health } = options;
