@@ -338,7 +338,7 @@ export interface Attempt {
   /** The error, if no response was received. */
   readonly error: string | null;
   /**
-   * The beginning of the response (200 bytes of a successful one, 1,024 of others), or the message of the final report
+   * The first 200 bytes of a successful response, 1,024 from both ends of another, or the message of the final report
    * from the target.
    */
   readonly excerpt: string | null;

@@ -1,5 +1,6 @@
 import { EXECUTION_PAGE_ITEMS_MAX, PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
+import { CUT_MARK } from '../../tasks/callbacks/redact-secrets.ts';
 import { formatFieldValue } from '../../tasks/fields/field-codecs.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
@@ -7,6 +8,7 @@ import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { isPathOfOrigin, maskUrl, parseTargetKeys, targetCoversUrl } from '../../tasks/retries/outage.ts';
 import { RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
+import { PAYLOAD_SEARCH_NOTE } from '../../tasks/task-summary.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { fetchJobTypes, formatJobTypes } from '../client/job-type-table.ts';
@@ -37,6 +39,7 @@ export interface ListOptions extends OutputOptions, JobFilterOptions {
   readonly tag?: string;
   readonly key?: string;
   readonly name?: string;
+  readonly payload?: string;
   readonly limit: number;
   readonly all?: true;
 }
@@ -54,8 +57,8 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
       `--limit is ${options.limit}; allowed: 1 to ${PAGE_ITEMS_MAX} (--all lists everything)`,
     );
   }
-  const { state, health, tag, key, name, queued } = options;
-  const filter = { tag, key, name, ...toJobFilter(options), queued: queued?.toString() };
+  const { state, health, tag, key, name, payload, queued } = options;
+  const filter = { tag, key, name, payload, ...toJobFilter(options), queued: queued?.toString() };
   const isPlain = [state, health, ...Object.values(filter), options.all, options.json].every(
     (one) => one === undefined,
   );
@@ -92,6 +95,7 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
   if (options.json === true) return EXIT_CODES.done;
   if (shown === 0) terminal.err('no tasks');
   else if (cursor !== undefined) terminal.err(`showing the first ${shown}; for more, give --limit N or --all`);
+  if (payload !== undefined) terminal.err(PAYLOAD_SEARCH_NOTE);
   return EXIT_CODES.done;
 }
 
@@ -309,8 +313,8 @@ const indentLines = (text: string): string =>
   text.replaceAll('\t', '  ').split('\n').map(escapeControlCharacters).join('\n  ');
 
 /**
- * Returns the stack of the latest failed attempt, or the reason that it got no response. Both are too long for a table
- * cell. Returns null if there is neither.
+ * Returns the stack of the latest failed attempt, its long response, or the reason that it got none. All are too long
+ * for a table cell.
  */
 function describeLatestFailure(runs: readonly ReceivedRun[]): string | null {
   for (const { run = '', attempts } of runs) {
@@ -318,6 +322,7 @@ function describeLatestFailure(runs: readonly ReceivedRun[]): string | null {
     if (error_stack) return indentLines(`Run ${run}, ${error_stack}`);
     if (error === RESPONSE_REJECTED_ERROR && excerpt) return indentLines(`Run ${run}, ${error}: ${excerpt}`);
     if (status == null && excerpt) return escapeControlCharacters(`Run ${run}, ${deferred ?? error ?? ''}: ${excerpt}`);
+    if (excerpt?.includes(CUT_MARK)) return indentLines(`Run ${run}, ${status}: ${excerpt}`);
   }
   return null;
 }
