@@ -33,6 +33,7 @@ export interface TaskListFilter {
   readonly tag: string;
   /** The name of a target, as the Targets page shows it. */
   readonly target: string;
+  readonly payload: string;
   /** `next` sorts by the next run. Otherwise the newest tasks come first. */
   readonly order: string;
   /** `true` or `false` shows or hides one-time jobs. Otherwise the other filters decide. */
@@ -47,6 +48,7 @@ export const EMPTY_TASK_FILTER: TaskListFilter = {
   health: '',
   tag: '',
   target: '',
+  payload: '',
   order: '',
   jobs: '',
   recurring: '',

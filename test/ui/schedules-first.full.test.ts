@@ -49,7 +49,12 @@ test('the dashboard shows schedules first, and sums one-time work', async (t) =>
     return watched;
   }
   const create = (name: string, schedule: string) =>
-    request('namespaces/eu/tasks', { name, schedule, tags: ['team'], callback: { url: sink.url } });
+    request('namespaces/eu/tasks', {
+      name,
+      schedule,
+      tags: ['team'],
+      callback: { url: sink.url, body: { title: name } },
+    });
   const createReminder = () => create('Reminder', new Date(Date.now() + 3_600_000).toISOString());
   const invoices = await create('Send invoices', '@every 2h');
   await request(`tasks/${invoices.id}/run`, {});
@@ -125,6 +130,19 @@ test('the dashboard shows schedules first, and sums one-time work', async (t) =>
       .click();
     await page.getByText('52 tasks paused.').waitFor();
     assert.equal((await request(`tasks/${reminder.id}`)).state, 'scheduled');
+  });
+
+  await t.test('a search by payload covers one-time work, and cannot select all that match', async () => {
+    const rows = page.getByRole('table', { name: 'Tasks' }).locator('tbody tr');
+    await page.getByLabel('Payload').fill('reminder');
+    await rows.getByText('Reminder').first().waitFor();
+    assert.equal(await rows.count(), 21);
+    await page.getByText('Bodies of 4000 characters or more are not searched.').waitFor();
+    await page.getByLabel('Payload').fill('report');
+    await rows.nth(49).waitFor();
+    await page.getByLabel('Select this page').click();
+    await page.getByText('50 selected').waitFor();
+    assert.equal(await page.getByRole('button', { name: 'Select all that match' }).count(), 0);
   });
   assert.deepEqual(pageErrors, []);
 });

@@ -43,7 +43,7 @@ async function search(text: string, responses: Readonly<Record<string, unknown>>
   return { titles: last.results.map(({ title }) => title), isTruncated: last.isTruncated, problem, requests };
 }
 
-test('the search matches names, keys, tags and URLs, and lists each task once', async () => {
+test('the search matches names, keys, tags, URLs and payloads, and lists each task once', async () => {
   const billing = task('1', 'billing', 'job-3');
   const other = task('2', null, 'other');
   const results = await search('billing', {
@@ -53,7 +53,7 @@ test('the search matches names, keys, tags and URLs, and lists each task once', 
   assert.deepEqual([results.titles, results.isTruncated, results.problem], [['billing', 'other'], true, null]);
   assert.deepEqual(
     results.requests.toSorted(),
-    ['key', 'name', 'search', 'tag'].map((by) => `/v1/tasks?${by}=billing`),
+    ['key', 'name', 'payload', 'search', 'tag'].map((by) => `/v1/tasks?${by}=billing`),
   );
 });
 

@@ -13,6 +13,7 @@ describe('the task list reloads for a new task that matches its filter', () => {
     [{ tag: 'billing', state: 'scheduled' }, true],
     [{ tag: 'bill' }, false],
     [{ state: 'paused' }, false],
+    [{ payload: '4711' }, false],
   ] as const) {
     test(`a new task matches the list filter ${JSON.stringify(filter)}: ${listed}`, () =>
       assert.equal(matchesNewTask({ ...EMPTY_TASK_FILTER, ...filter }, created), listed));
@@ -44,6 +45,7 @@ test('a bulk action on all matching tasks sends the list’s filter', () => {
   for (const [filter, expected] of [
     [{ name: 'a' }, { name: 'a', one_time_jobs: false }],
     [{ jobs: 'false' }, { one_time_jobs: false }],
+    [{ payload: '4711' }, { payload: '4711' }],
     [{ recurring: 'false' }, { recurring: false }],
     [
       { recurring: 'false', jobs: 'false' },

@@ -5,8 +5,8 @@ import { TASK_ID_PATTERN } from '../route.ts';
 import { type ParsedRunId, parseRunId, type SearchResult, toRunResult, toTaskResult } from './results.ts';
 
 /**
- * Searches the node for tasks and runs. The text may be a name, key, tag, ID or part of a URL, so all of these lookups
- * run in parallel.
+ * Searches the node for tasks and runs. The text may be a name, key, tag, ID or part of a URL or payload, so all of
+ * these lookups run in parallel.
  */
 
 const RESULTS_MAX = 8;
@@ -14,7 +14,7 @@ const RESULTS_MAX = 8;
 const RUN_SCAN_LIMIT = 100;
 
 /** The maximum text length that the API accepts for each filter. */
-const FILTER_CHARS_MAX = { key: 200, name: 200, tag: 64, search: 300 } as const;
+const FILTER_CHARS_MAX = { key: 200, name: 200, tag: 64, search: 300, payload: 300 } as const;
 
 interface SearchOptions {
   readonly client: Pick<ApiClient, 'get'>;

@@ -1,4 +1,5 @@
 import { useEffect, useId, useState } from 'preact/hooks';
+import { PAYLOAD_SEARCH_NOTE } from '../../tasks/task-summary.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { ClusterOperation } from '../cluster/operation.ts';
 import { OperationDialog } from '../cluster/operations.tsx';
@@ -104,12 +105,12 @@ function SearchDialog({ page, initialText, onSelect, onClose }: SearchDialogProp
         class="input"
         type="text"
         role="combobox"
-        aria-label="Name, key, URL, tag or id"
+        aria-label="Name, key, URL, payload, tag or id"
         aria-autocomplete="list"
         aria-expanded={results.length > 0}
         aria-controls={results.length > 0 ? list : undefined}
         aria-activedescendant={current === undefined ? undefined : `${list}-${at}`}
-        placeholder="Name, key, URL, tag or id"
+        placeholder="Name, key, URL, payload, tag or id"
         autocomplete="off"
         spellcheck={false}
         value={typed}
@@ -154,7 +155,7 @@ function SearchDialog({ page, initialText, onSelect, onClose }: SearchDialogProp
               ? ''
               : `${pluralize(results.length, 'result', 'results')}${isTruncated ? '. Refine the search to see the others.' : ''}`
             : problem === null
-              ? 'No task has this text in its name, key or URL, or as its tag or id.'
+              ? `No task has this text in its name, key, URL or payload, or as its tag or id. ${PAYLOAD_SEARCH_NOTE}`
               : ''}
       </p>
     </Dialog>

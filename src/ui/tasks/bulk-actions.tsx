@@ -98,6 +98,7 @@ export function SelectionBar({ bulk, selection, filter, hasMore }: SelectionBarP
   if (ids.size === 0) return null;
   const chosen = isAll ? { matching: filter, listPath } : { ids: [...ids] };
   const description = isAll ? 'all tasks that match' : formatTaskCount(ids.size);
+  const maySelectAll = hasMore && !isAll && filter.payload === '';
   return (
     <section class="selection-bar" aria-label="Selected tasks">
       <strong>{isAll ? 'All tasks that match' : `${ids.size} selected`}</strong>
@@ -112,7 +113,7 @@ export function SelectionBar({ bulk, selection, filter, hasMore }: SelectionBarP
             {label}
           </Button>
         ))}
-        {hasMore && !isAll ? <Button onClick={selection.selectAll}>Select all that match</Button> : null}
+        {maySelectAll ? <Button onClick={selection.selectAll}>Select all that match</Button> : null}
         <Button kind="plain" onClick={selection.clear}>
           Clear
         </Button>

@@ -84,12 +84,14 @@ async function resolveBulkFilters(client: ApiClient, chosen: BulkActionScope): P
 
 export function toBulkFilter(chosen: BulkActionScope): Readonly<Record<string, unknown>> {
   if ('ids' in chosen) return { ids: chosen.ids };
-  const { name, state, tag } = chosen.matching;
+  const { name, state, tag, payload } = chosen.matching;
   const { recurring, jobs } = KIND_FILTERS[getListKind(chosen.matching)];
   const wanted = {
     ...(name === '' ? {} : { name }),
     ...(tag === '' ? {} : { tag }),
     ...(state === '' ? {} : { state }),
+    // The node refuses this filter. Without it, the action would apply to more tasks than the list has.
+    ...(payload === '' ? {} : { payload }),
     ...(recurring === '' ? {} : { recurring: recurring === 'true' }),
     ...(jobs === 'false' ? { one_time_jobs: false } : {}),
   };

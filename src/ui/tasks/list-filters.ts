@@ -16,26 +16,27 @@ export const KIND_FILTERS = {
 export type ListKind = keyof typeof KIND_FILTERS;
 
 /** Whether the page lists schedules and sums one-time work below them. The sums know no filter except health. */
-export const sumsOneTimeWork = ({ name, state, tag, target, jobs, recurring }: TaskListFilter): boolean =>
-  recurring !== 'false' && [name, state, tag, target, jobs].every((value) => value === '');
+export const sumsOneTimeWork = ({ name, state, tag, target, payload, jobs, recurring }: TaskListFilter): boolean =>
+  recurring !== 'false' && [name, state, tag, target, payload, jobs].every((value) => value === '');
 
 /** One-time work would bury the schedules. Filters that other pages link to include it, so that the counts agree. */
 export function getListKind(filter: TaskListFilter): ListKind {
-  const { recurring, jobs, state, health, tag, target } = filter;
+  const { recurring, jobs, state, health, tag, target, payload } = filter;
   if (recurring === 'true' || sumsOneTimeWork(filter)) return 'schedules';
   if (recurring === 'false') return jobs === 'false' ? 'one-time HTTP' : 'one-time work';
   const isLinked = state === 'failing' || health !== '' || tag !== '' || target !== '';
-  return jobs === 'true' || (jobs === '' && isLinked) ? 'all' : 'schedules and HTTP';
+  return jobs === 'true' || (jobs === '' && (isLinked || payload !== '')) ? 'all' : 'schedules and HTTP';
 }
 
 /** Returns the API query of a list filter. Notification tasks are listed only if the filter names their tag. */
 export function toListQuery(filter: TaskListFilter): QueryParams {
-  const { name, state, health, tag, target, order } = filter;
+  const { name, state, health, tag, target, payload, order } = filter;
   const { recurring, jobs } = KIND_FILTERS[getListKind(filter)];
   const shared = {
     name,
     tag,
     target,
+    payload,
     health,
     notifications: tag === NOTIFICATION_TAG ? null : 'false',
     recurring,
@@ -67,8 +68,9 @@ export function parseSavedViews(text: string | null): readonly SavedView[] {
 
 /** Appends a saved view whose name is derived from its filter. */
 export function addSavedView(views: readonly SavedView[], filter: TaskListFilter): readonly SavedView[] {
-  const { name, state, health, tag, target, order, jobs, recurring } = filter;
+  const { name, state, health, tag, target, payload, order, jobs, recurring } = filter;
   const parts = [name === '' ? '' : `“${name}”`, tag, target, state, health, ORDER_LABELS[order] ?? ''];
+  if (payload !== '') parts.push(`payload “${payload}”`);
   if (recurring !== '') parts.push(getListKind(filter));
   else if (jobs !== '') parts.push(jobs === 'true' ? 'with jobs' : 'without jobs');
   return [...views, { name: parts.filter((part) => part !== '').join(', '), address: taskListUrl(filter) }];
@@ -76,10 +78,10 @@ export function addSavedView(views: readonly SavedView[], filter: TaskListFilter
 
 /**
  * Whether a newly created task matches the filter. The check runs in the browser, because a name search on the node is
- * expensive.
+ * expensive. An event has no payload, so a list by payload waits for its next poll.
  */
-export function matchesNewTask({ name, state, tag }: TaskListFilter, event: LiveEvent): boolean {
-  if (event.kind !== 'TaskCreated' || (state !== '' && state !== 'scheduled')) return false;
+export function matchesNewTask({ name, state, tag, payload }: TaskListFilter, event: LiveEvent): boolean {
+  if (event.kind !== 'TaskCreated' || payload !== '' || (state !== '' && state !== 'scheduled')) return false;
   const { name: taskName, tags } = event;
   if (name !== '' && !(typeof taskName === 'string' && taskName.toLowerCase().includes(name.toLowerCase())))
     return false;
