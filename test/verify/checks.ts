@@ -64,6 +64,7 @@ const RELEASE_CHECKS = [
   ...['workers', 'login-proxy', 'package', 'client-runtimes', 'client-integrations', 'nats-servers', 'credentials'],
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail', 'node-versions'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints', 'nats-api'],
+  'generated-clients',
 ];
 
 /** Within a lane, checks start in this order. The longest come first, so that the lanes end together. */
@@ -119,6 +120,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'wagtail', lane: 'waits', command: checkTests('wagtail'), lock: CONDA_CACHE },
     { name: 'credentials', lane: 'waits', command: checkTests('credentials'), needs: [NGINX, OPENSSL, NATS_SERVER] },
     { name: 'endpoints', lane: 'waits', command: checkTests('endpoints') },
+    { name: 'generated-clients', lane: 'waits', command: checkTests('generated-clients') },
     { name: 'recipes', lane: 'waits', command: checkTests('recipes'), usesPackage: true },
     { name: 'mail', lane: 'waits', command: checkTests('mail'), usesPackage: true, needs: [AIOSMTPD, NATS_SERVER] },
     { name: 'manual', lane: 'waits', command: checkTests('manual') },
