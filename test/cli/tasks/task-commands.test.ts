@@ -412,6 +412,13 @@ describe('task list, get, history', () => {
     assert.equal(err, 'Run 7, tls_failed: certificate has expired');
   });
 
+  test('task history prints both ends of a long failed response', async (t) => {
+    const attempts = [{ number: 1, result: 'failed', status: 500, excerpt: 'Imported\n[…]\nNo price' }];
+    const node = await startFakeNode(t, () => page([JSON.stringify({ id: '1-2', run: 7, attempts })]));
+    const { err } = await runCliInProcess(['task', 'history', '1', '--server', node.url]);
+    assert.equal(err, 'Run 7, 500: Imported\n  […]\n  No price');
+  });
+
   test('task history explains waits, withheld attempts and delays without a recorded reason', async (t) => {
     const at = (seconds: number) => new Date(Date.UTC(2027, 0, 1, 0, 0, seconds)).toISOString();
     const waits = [{ reason: 'limit_concurrency', name: 'warehouse-db', duration_ms: 45_000 }];
