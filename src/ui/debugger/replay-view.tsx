@@ -9,13 +9,7 @@ import { PlaybackControls } from './narration/playback-controls.tsx';
 import { SequenceDiagram } from './narration/sequence-diagram.tsx';
 import { findLateStartMs } from './replay-link.ts';
 import { narrateReplay } from './replay-narration.ts';
-
-export function formatTimeRange({ fromMs, toMs }: Pick<HistoricalTrace, 'fromMs' | 'toMs'>): string {
-  const from = formatDateTime(fromMs);
-  const to = formatDateTime(toMs);
-  const isSameDay = from.slice(0, 10) === to.slice(0, 10);
-  return `${from} to ${isSameDay ? to.slice(11) : to}`;
-}
+import { formatTimeRange } from './time-range.ts';
 
 const formatClock = (atMs: number): string =>
   `${formatDateTime(atMs).slice(11)}.${new Date(atMs).toISOString().slice(20, 23)}`;

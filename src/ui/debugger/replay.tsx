@@ -1,11 +1,12 @@
 import { useEffect, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
+import { useModule } from '../components/use-module.ts';
 import type { PageContext } from '../page.ts';
 import type { Debugger } from './debugger.ts';
 import { fetchHistoricalTrace, type HistoricalTrace, type TraceLoadError } from './historical-trace.ts';
 import type { PendingNavigation } from './leave-warning.ts';
 import { parseReplayLink } from './replay-link.ts';
-import { formatTimeRange, Replay } from './replay-view.tsx';
+import { formatTimeRange } from './time-range.ts';
 import { TraceView } from './trace-view.tsx';
 
 /** The loading state of the historical trace that the page URL selects, or null if the URL selects none. */
@@ -70,15 +71,20 @@ interface ReplayProps {
   readonly past: Exclude<ReplayState, null>;
 }
 
+const loadReplay = () => import('./replay-view.tsx');
+
 /** Replays a historical trace as a narration, beside its actors. */
 export function ReplayView({ debug, past }: ReplayProps) {
-  if (past === 'reading') return <p class="quiet">Loading the trace from the nodes …</p>;
+  const module = useModule(loadReplay);
+  if (past === 'reading' || module === null) return <p class="quiet">Loading the trace from the nodes …</p>;
   if (!('lines' in past))
     return (
       <Alert kind="bad" title={past.title}>
         {past.detail}
       </Alert>
     );
+  if (module === 'failed') return <p class="quiet">The replay could not be loaded. Reload the page.</p>;
+  const { Replay } = module;
   if (past.lines.length === 0 || debug.trace === null) return <Replay past={past} />;
   return (
     <TraceView

@@ -1,16 +1,13 @@
-import { useEffect, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
 import { LoadingPage } from '../components/placeholders.tsx';
+import { useModule } from '../components/use-module.ts';
 import type { ResourcePageProps } from './resource-page.tsx';
 
-type ResourceModule = typeof import('./resource-page.tsx');
+const loadPages = () => import('./resource-page.tsx');
 
 /** Loads the code of the resource pages on first use, which keeps it out of the dashboard's initial load. */
 export function LazyResourcePage(props: ResourcePageProps) {
-  const [module, setModule] = useState<ResourceModule | 'failed' | null>(null);
-  useEffect(() => {
-    import('./resource-page.tsx').then(setModule, () => setModule('failed'));
-  }, []);
+  const module = useModule(loadPages);
   if (module === null) return <LoadingPage title="Loading" />;
   if (module !== 'failed') return <module.ResourcePage {...props} />;
   return (

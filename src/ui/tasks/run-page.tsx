@@ -22,6 +22,7 @@ import { useHasRole } from '../components/permission.tsx';
 import { LoadingPage, SkeletonLines } from '../components/placeholders.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import { useTitle } from '../components/title.ts';
+import { useModule } from '../components/use-module.ts';
 import { deriveRunPath } from '../debugger/statechart/run-path.ts';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
@@ -288,7 +289,7 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
   );
 }
 
-type StatechartModule = typeof import('../debugger/statechart/statechart.tsx');
+const loadStatechart = () => import('../debugger/statechart/statechart.tsx');
 
 interface RunStatechartProps {
   readonly run: Execution;
@@ -297,11 +298,8 @@ interface RunStatechartProps {
 
 /** Shows the path of a run through the execution machine. The charts are loaded on demand, because of their size. */
 function RunStatechart({ run, completion }: RunStatechartProps) {
-  const [module, setModule] = useState<StatechartModule | 'loading' | 'failed'>('loading');
-  useEffect(() => {
-    import('../debugger/statechart/statechart.tsx').then(setModule, () => setModule('failed'));
-  }, []);
-  if (module === 'loading') return <SkeletonLines lines={6} />;
+  const module = useModule(loadStatechart);
+  if (module === null) return <SkeletonLines lines={6} />;
   if (module === 'failed') return <p class="card-body quiet">The statechart could not be loaded. Reload the page.</p>;
   const { current, path } = deriveRunPath(run, completion);
   return (
