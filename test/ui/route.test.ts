@@ -77,6 +77,7 @@ describe('dashboard routes', () => {
       health: 'blocked',
       tag: '%',
       target: 'https://a',
+      payload: '"order":7',
       order: 'next',
       jobs: 'true',
       recurring: 'false',
