@@ -85,7 +85,7 @@ describe('generated clients', () => {
   after(() => removeOwn(folder));
 
   for (const [language, command] of [
-    ['Java', 'java -cp "xcron-java/target/classes:xcron-java/target/dependency/*" OrderTimeout.java'],
+    ['Java', 'java -cp "xcron-java/target/classes:xcron-java/target/dependency/*" order-timeout.java'],
     ['PHP', 'php -d display_errors=stdout order-timeout.php'],
   ] as const) {
     test(`${language} creates, finds, moves and cancels an order timeout`, (t) => checkProgram(t, command, false));
