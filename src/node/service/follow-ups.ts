@@ -13,30 +13,33 @@ interface FollowUpSources extends Pick<NodeContext, 'projection' | 'clock'> {
   readonly actorReader: Pick<MemberActorReader, 'read'>;
 }
 
-/** Whether an upsert comes too late to correct the task's newest run, and so asks for another. */
+/** Whether an upsert comes too late to correct the task's run, and so asks for another. */
 export async function isFollowUp(sources: FollowUpSources, draft: TaskDraft, task: Task | undefined): Promise<boolean> {
   if (task === undefined || !mayBeFollowUp(draft, task)) return false;
-  const run = await sources.projection.readExecution(task.taskId, task.runCount);
-  if (run === undefined) return false;
+  for (const number of task.openRuns) {
+    const run = await sources.projection.readExecution(task.taskId, number);
+    if (run !== undefined && (await hasStarted(sources, run))) return true;
+  }
+  return false;
+}
+
+async function hasStarted(sources: FollowUpSources, run: Execution): Promise<boolean> {
   // The run may have ended since the task was read.
   if (run.state === 'running' || run.state === 'succeeded') return true;
-  return hasOpenAttempt(run) && !isFutureRun(run, sources.clock.nowMs()) && !(await waitsAtSender(sources, task, run));
+  return hasOpenAttempt(run) && !isFutureRun(run, sources.clock.nowMs()) && !(await waitsAtSender(sources, run));
 }
 
 /**
- * The log does not show whether a claimed run still waits for a slot or a rate. The leader can only estimate that, and
- * the sender also lacks an attempt that has just ended. In doubt, the run has started, so that no follow-up is lost.
+ * The log does not show whether a claimed run still waits for a slot or a rate. Its sender has no actor for it then, but
+ * neither once it has ended, so the leader's estimate must agree. In doubt, it has started, so that no follow-up is lost.
  */
-async function waitsAtSender(
-  { scheduler, actorReader }: FollowUpSources,
-  task: Task,
-  run: Execution,
-): Promise<boolean> {
+async function waitsAtSender({ scheduler, actorReader }: FollowUpSources, run: Execution): Promise<boolean> {
   const attempt = run.attempts.at(-1);
-  const seemsQueued = scheduler.status.waitCausesOf([run])[0] !== null;
-  if (attempt === undefined || (!seemsQueued && task.definition.limit === undefined)) return false;
+  if (attempt === undefined) return false;
   const sender = await actorReader.read(attempt.nodeId, formatAttemptKey({ ...run, attempt: attempt.number }));
   if (sender.status !== 'ok') return false;
   const [actor] = sender.actors;
-  return actor === undefined ? seemsQueued : actor.context.rate_limit !== undefined;
+  return actor === undefined
+    ? scheduler.status.waitCausesOf([run])[0] !== null
+    : actor.context.rate_limit !== undefined;
 }

@@ -4,6 +4,8 @@ import { onceAt, SendingCluster } from '../../sim/hanging/sending-cluster.ts';
 
 const HOST = 'http://app.test';
 const SLOW = { status: 200, afterMs: 4_000 };
+const FAILURE = { status: 500, afterMs: 1 };
+const LATE_RETRY = { retry: { backoff: '1h', backoff_max: '1h' } };
 const NEW_BODY = { callback: { url: `${HOST}/check`, body: 2 } };
 
 async function fillSlots(cluster) {
@@ -14,24 +16,28 @@ async function fillSlots(cluster) {
 for (const [
   title,
   runs,
-  { change = NEW_BODY, atS = 13, response = SLOW, fields = {}, setUp = undefined, voters = 1 },
+  { change = NEW_BODY, atS = 13, response = SLOW, fields = {}, setUp = undefined, voters = 1, manual = undefined },
 ] of [
   ['another body during the attempt', 2, {}],
   ['another URL during the attempt', 2, { change: { callback: { url: `${HOST}/next`, body: 1 } }, voters: 3 }],
   ['another body before the report', 2, { response: { status: 202, afterMs: 1 }, fields: { completion: 'report' } }],
+  ['another body beside a manual run that failed', 2, { manual: FAILURE, fields: LATE_RETRY }],
+  [
+    'another body before a retry, after a manual run',
+    1,
+    { response: FAILURE, manual: { ...SLOW, afterMs: 1 }, fields: LATE_RETRY },
+  ],
   ['no change', 1, { change: {} }],
   ['another name', 1, { change: { name: 'other' } }],
   ['another body after an early claim', 1, { atS: 11.9 }],
   ['another body while the run waits at its sender', 1, { setUp: fillSlots }],
-  [
-    'another body before a retry',
-    1,
-    { response: { status: 500, afterMs: 1 }, fields: { retry: { backoff: '1h', backoff_max: '1h' } } },
-  ],
+  ['another body before a retry', 1, { response: FAILURE, fields: LATE_RETRY }],
 ])
   test(`a PUT with the same delay and ${title} ${runs === 2 ? 'schedules a follow-up' : 'keeps the due time'}`, async () => {
     const cluster = new SendingCluster({ voters });
-    const requests = ['check', 'next'].map((path) => cluster.hosts.serve(`${HOST}/${path}`, () => response));
+    const requests = ['check', 'next'].map((path) =>
+      cluster.hosts.serve(`${HOST}/${path}`, (earlier) => (earlier === 1 && manual) || response),
+    );
     const task = { schedule: 'in 10s', callback: { url: `${HOST}/check`, body: 1 }, ...fields };
     const put = (more) => cluster.send('PUT', '/v1/tasks/key:order', { ...task, ...more });
     const readSchedule = async () => (await cluster.read('/v1/tasks/key:order')).schedule;
@@ -39,6 +45,8 @@ for (const [
     await cluster.runUntil(2);
     await put({});
     const before = await readSchedule();
+    await cluster.runUntil(atS - 0.5);
+    if (manual) await cluster.send('POST', '/v1/tasks/key:order/run', {});
     await cluster.runUntil(atS);
     await put(change);
     const after = await readSchedule();
@@ -46,5 +54,5 @@ for (const [
     await put(change);
     assert.deepEqual([after !== before, await readSchedule()], [runs === 2, after]);
     await cluster.runUntil(30);
-    assert.equal(new Set(requests.flat().map(({ runId }) => runId)).size, runs);
+    assert.equal(new Set(requests.flat().map(({ runId }) => runId)).size, manual ? runs + 1 : runs);
   });
