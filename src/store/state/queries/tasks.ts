@@ -316,9 +316,11 @@ function buildScan(filter: TaskFilter, index: TaskIndex, exclusion: TableLookup,
     conditions.push(summaryMatches(`iif(definition LIKE @searchInJson ESCAPE '\\', ${searched.join(' OR ')}, 0)`));
   }
   if (filter.payload !== undefined) {
+    const body = `definition ->> '$.definition.callback.body'`;
+    // A call of JavaScript is slow, so SQLite first drops the tasks that have the text only outside their body.
     const alternatives = listPayloadSpellings(filter.payload).map(
-      (_, at) => `iif(definition LIKE @payloadInJson${at} ESCAPE '\\' AND json_valid(definition),
-        matches_payload(definition ->> '$.definition.callback.body', @payload${at}), 0)`,
+      (_, at) => `iif(definition LIKE @payloadInJson${at} ESCAPE '\\' AND json_valid(definition)
+        AND instr(lower(${body}), @payload${at}), matches_payload(${body}, @payload${at}), 0)`,
     );
     conditions.push(summaryMatches(alternatives.join(' OR ')));
   }
