@@ -312,6 +312,9 @@ export async function showHistory(
 const indentLines = (text: string): string =>
   text.replaceAll('\t', '  ').split('\n').map(escapeControlCharacters).join('\n  ');
 
+/** The excerpt of a success is never longer. */
+const SHORT_EXCERPT_CHARS_MAX = 200;
+
 /**
  * Returns the stack of the latest failed attempt, its long response, or the reason that it got none. All are too long
  * for a table cell.
@@ -322,7 +325,8 @@ function describeLatestFailure(runs: readonly ReceivedRun[]): string | null {
     if (error_stack) return indentLines(`Run ${run}, ${error_stack}`);
     if (error === RESPONSE_REJECTED_ERROR && excerpt) return indentLines(`Run ${run}, ${error}: ${excerpt}`);
     if (status == null && excerpt) return escapeControlCharacters(`Run ${run}, ${deferred ?? error ?? ''}: ${excerpt}`);
-    if (excerpt?.includes(CUT_MARK)) return indentLines(`Run ${run}, ${status}: ${excerpt}`);
+    if (excerpt && (excerpt.length > SHORT_EXCERPT_CHARS_MAX || excerpt.includes(CUT_MARK)))
+      return indentLines(`Run ${run}, ${status}: ${excerpt}`);
   }
   return null;
 }

@@ -73,10 +73,13 @@ export function maskValues(text: string, values: readonly string[], phrases: rea
     });
   const hasCut = (from: number): boolean =>
     unescaped.text.substring(from, from + CUT_DISTANCE_CHARS_MAX).includes(CUT_MARK);
+  const starts = findPossibleStarts(folded.raw, folded.unescaped, forms);
   for (let chars = PARTIAL_SECRET_CHARS_MIN; chars <= FRAGMENT_CHARS; chars += 1) {
     const prefixes = new Set(forms.map((form) => form.slice(0, chars)));
     const suffixes = new Set(forms.map((form) => form.slice(-chars)));
-    for (let at = 0, end = chars; end <= text.length; at += 1, end += 1) {
+    for (const at of starts) {
+      const end = at + chars;
+      if (end > text.length) break;
       if (fragments.has(folded.raw.slice(at, end))) mark(at, end);
       if (end > unescaped.text.length) continue;
       const part = folded.unescaped.slice(at, end);
@@ -87,6 +90,17 @@ export function maskValues(text: string, values: readonly string[], phrases: rea
     }
   }
   return replaceMatches(text, matches).toWellFormed();
+}
+
+/** Returns the offsets at which either text has the shortest part of a form that could be masked. Most have none. */
+function findPossibleStarts(raw: string, unescaped: string, forms: readonly string[]): readonly number[] {
+  const partAt = (text: string, at: number): string => text.slice(at, at + PARTIAL_SECRET_CHARS_MIN);
+  const parts = new Set<string>();
+  for (const form of forms) for (let at = 0; at < form.length; at += 1) parts.add(partAt(form, at));
+  const starts: number[] = [];
+  for (let at = 0; at < raw.length; at += 1)
+    if (parts.has(partAt(raw, at)) || parts.has(partAt(unescaped, at))) starts.push(at);
+  return starts;
 }
 
 /** Redacts a run's result. The line break prevents the end of this complete text from counting as a truncated secret. */

@@ -23,7 +23,10 @@ const BUFFERED_BYTES_MAX = BYTES_PER_MIB;
 const SMALL_BODY_BYTES_MAX = 16_384;
 /** Enough for a result that exceeds its limit, even in UTF-16 with a byte order mark. */
 const RESULT_SOURCE_BYTES_MAX = 2 * (RESULT_BYTES_MAX + 4);
-/** A failed response up to this size is decoded and redacted in one piece. */
+/** Of a larger failed response, only the ends are redacted. 64 KiB would block the event loop for 10 to 80 ms. */
+const WHOLE_FAILURE_BYTES_MAX = 8_192;
+const CHARACTER_BYTES_MAX = 4;
+/** A failed response is kept up to this size, for its end. */
 const FAILURE_SOURCE_BYTES_MAX = HTML_SOURCE_BYTES_MAX;
 /** Large, because each outgrown buffer is garbage, whereas pages that are never written take no memory. */
 const GROWTH_FACTOR = 64;
@@ -134,12 +137,15 @@ export class BodyReader {
   #readFailure(body: BodyBytes, isComplete: boolean): BodyText {
     const { bytes, extent } = body;
     const { exposed } = this.#options;
-    if (bytes.length === 0) return { text: this.#readStart(body, false) };
-    if (extent === 'whole' && bytes.length <= FAILURE_SOURCE_BYTES_MAX) {
-      const text = this.#decode(bytes, true);
-      return { text: this.#isHtml ? extractVisibleText(text, exposed, Infinity) : text };
-    }
     const text = this.#readStart(body, false);
+    if (bytes.length === 0) return { text };
+    // The search for the start has read such a page to its end anyway.
+    const hasLittleText =
+      this.#isHtml && Buffer.byteLength(text ?? '') < RESPONSE_EXCERPT_BYTES_MAX - CHARACTER_BYTES_MAX;
+    if (extent === 'whole' && bytes.length <= (hasLittleText ? FAILURE_SOURCE_BYTES_MAX : WHOLE_FAILURE_BYTES_MAX)) {
+      const whole = this.#decode(bytes, true);
+      return { text: this.#isHtml ? extractVisibleText(whole, exposed, Infinity) : whole };
+    }
     // The place where reading stopped says nothing about the error.
     if (this.#stream === null ? extent !== 'whole' : !isComplete) return { text, ending: '' };
     const stream = this.#stream ?? new StreamCheck({}, this.#contentType);
