@@ -3,6 +3,8 @@
  * Generator. Requests are still validated against the exact schemas.
  */
 
+import { isRecord } from '../../lib/base/is-record.ts';
+
 type JsonObject = Readonly<Record<string, unknown>>;
 
 interface OpenApiDocument {
@@ -40,6 +42,8 @@ function rewrite(value: unknown, isResponse: boolean): unknown {
   const schema = withOneType(mapValues(value, (inner, key) => rewrite(inner, isResponse || key === 'responses')));
   // A client must accept the fields that a later release adds.
   if (isResponse && schema.additionalProperties === false) delete schema.additionalProperties;
+  if (!isResponse && schema.type !== undefined && schema.properties)
+    schema.properties = mapValues(schema.properties, withType);
   // In Java, a boolean constant becomes an enum that does not compile.
   if (schema.type === 'boolean') delete schema.const;
   // PHP rejects \u, and would match \x against the single bytes of a character.
@@ -47,6 +51,12 @@ function rewrite(value: unknown, isResponse: boolean): unknown {
   // The default has 32 bits, which sizes and counters exceed.
   if ([schema.type].flat().includes('integer')) schema.format = 'int64';
   return schema;
+}
+
+/** Java sends null for an unset field without a type, which would remove a task's body. Its `Object` still takes any value. */
+function withType(field: unknown): unknown {
+  const isUntyped = isRecord(field) && Object.keys(field).every((key) => key === 'description');
+  return isUntyped ? { ...field, type: ['object', 'null'] } : field;
 }
 
 /** Of several types, keeps the first, or the array if a parameter may be repeated. */

@@ -28,6 +28,8 @@ const HARMFUL: Readonly<Record<string, (schema: Schema, path: string) => boolean
   'integer of 32 bits': (schema) => typesOf(schema).includes('integer') && schema.format !== 'int64',
   'response that forbids new fields': (schema, path) =>
     path.includes('/responses/') && schema.additionalProperties === false,
+  'untyped field, which Java sends as null': (schema, path) =>
+    /\/requestBody\/.*\/properties\/\w+$/.test(path) && Object.keys(schema).join() === 'description',
   'list that Java empties in a PATCH': (schema, path) =>
     path.includes('/patch/requestBody/') && schema.type === 'array',
 };

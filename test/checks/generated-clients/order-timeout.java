@@ -23,6 +23,10 @@ public class OrderTimeout {
       System.out.println("created " + task.getKey());
     }
 
+    // The search finds the order only if this correction keeps its body.
+    var correction = new UpdateTask().callback(new UpdateTaskCallback().url(url + "-v2"));
+    api.updateTask(APIUpdateTaskRequest.newBuilder().taskId("key:订单 4711").updateTask(correction).build());
+
     var found = api.listTasks(APIListTasksRequest.newBuilder().payload("4711").build()).getItems();
     for (var task : found) System.out.println("found " + task.getKey());
 
