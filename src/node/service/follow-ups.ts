@@ -16,14 +16,10 @@ interface FollowUpSources extends Pick<NodeContext, 'projection' | 'clock'> {
 /** Whether an upsert comes too late to correct the task's run, and so asks for another. */
 export async function isFollowUp(sources: FollowUpSources, draft: TaskDraft, task: Task | undefined): Promise<boolean> {
   if (task === undefined || !mayBeFollowUp(draft, task)) return false;
-  for (const number of task.openRuns) {
-    const run = await sources.projection.readExecution(task.taskId, number);
-    if (run !== undefined && (await hasStarted(sources, run))) return true;
-  }
-  return false;
-}
-
-async function hasStarted(sources: FollowUpSources, run: Execution): Promise<boolean> {
+  const open = await Promise.all(task.openRuns.map((run) => sources.projection.readExecution(task.taskId, run)));
+  // Neither a manual run nor an earlier one may postpone the run of the current delay.
+  const run = open.findLast((one) => one?.trigger === 'schedule') ?? open.at(-1);
+  if (run === undefined) return false;
   // The run may have ended since the task was read.
   if (run.state === 'running' || run.state === 'succeeded') return true;
   return hasOpenAttempt(run) && !isFutureRun(run, sources.clock.nowMs()) && !(await waitsAtSender(sources, run));

@@ -27,6 +27,7 @@ for (const [
     1,
     { response: FAILURE, manual: { ...SLOW, afterMs: 1 }, fields: LATE_RETRY },
   ],
+  ['another body before a retry, during a manual run', 1, { response: FAILURE, manual: SLOW, fields: LATE_RETRY }],
   ['no change', 1, { change: {} }],
   ['another name', 1, { change: { name: 'other' } }],
   ['another body after an early claim', 1, { atS: 11.9 }],

@@ -23,9 +23,6 @@ const BUFFERED_BYTES_MAX = BYTES_PER_MIB;
 const SMALL_BODY_BYTES_MAX = 16_384;
 /** Enough for a result that exceeds its limit, even in UTF-16 with a byte order mark. */
 const RESULT_SOURCE_BYTES_MAX = 2 * (RESULT_BYTES_MAX + 4);
-/** Of a larger failed response, only the ends are redacted. 64 KiB would block the event loop for 10 to 80 ms. */
-const WHOLE_FAILURE_BYTES_MAX = 8_192;
-const CHARACTER_BYTES_MAX = 4;
 /** A failed response is kept up to this size, for its end. */
 const FAILURE_SOURCE_BYTES_MAX = HTML_SOURCE_BYTES_MAX;
 /** Large, because each outgrown buffer is garbage, whereas pages that are never written take no memory. */
@@ -106,8 +103,18 @@ export class BodyReader {
     const received: BodyBytes = { bytes, extent: isComplete && !this.#isTruncated ? 'whole' : 'truncated' };
     this.#buffer = EMPTY;
     if (this.#options.rule !== null && this.#stream === null) return this.#readBuffered(received, isComplete);
-    if (this.#codings.length === 0) return this.#read(received, isComplete);
-    return decompress(received, this.#codings, this.#decodedBytesMax).then((body) => this.#read(body, isComplete));
+    if (this.#codings.length === 0) return this.#readInTurn(received, isComplete);
+    return decompress(received, this.#codings, this.#decodedBytesMax).then((body) =>
+      this.#readInTurn(body, isComplete),
+    );
+  }
+
+  /** A large error page takes 4 ms, and up to 80 ms with secrets. A failing target returns many at once. */
+  #readInTurn(body: BodyBytes, isComplete: boolean): ResponseBody | Promise<ResponseBody> {
+    const { hasSuccessStatus, checks, origin } = this.#options;
+    const isCostly =
+      !hasSuccessStatus && this.#isHtml && body.extent === 'whole' && body.bytes.length > SMALL_BODY_BYTES_MAX;
+    return isCostly ? checks.run(origin, async () => this.#read(body, isComplete)) : this.#read(body, isComplete);
   }
 
   async #readBuffered(received: BodyBytes, isComplete: boolean): Promise<ResponseBody> {
@@ -137,15 +144,13 @@ export class BodyReader {
   #readFailure(body: BodyBytes, isComplete: boolean): BodyText {
     const { bytes, extent } = body;
     const { exposed } = this.#options;
-    const text = this.#readStart(body, false);
-    if (bytes.length === 0) return { text };
-    // The search for the start has read such a page to its end anyway.
-    const hasLittleText =
-      this.#isHtml && Buffer.byteLength(text ?? '') < RESPONSE_EXCERPT_BYTES_MAX - CHARACTER_BYTES_MAX;
-    if (extent === 'whole' && bytes.length <= (hasLittleText ? FAILURE_SOURCE_BYTES_MAX : WHOLE_FAILURE_BYTES_MAX)) {
-      const whole = this.#decode(bytes, true);
-      return { text: this.#isHtml ? extractVisibleText(whole, exposed, Infinity) : whole };
+    if (bytes.length === 0) return { text: this.#readStart(body, false) };
+    // Only the whole source of a page shows which part of its end is visible.
+    if (extent === 'whole' && bytes.length <= (this.#isHtml ? FAILURE_SOURCE_BYTES_MAX : SMALL_BODY_BYTES_MAX)) {
+      const text = this.#decode(bytes, true);
+      return { text: this.#isHtml ? extractVisibleText(text, exposed, Infinity) : text };
     }
+    const text = this.#readStart(body, false);
     // The place where reading stopped says nothing about the error.
     if (this.#stream === null ? extent !== 'whole' : !isComplete) return { text, ending: '' };
     const stream = this.#stream ?? new StreamCheck({}, this.#contentType);

@@ -115,6 +115,12 @@ test('the end of a page omits a script that began earlier', async (t) => {
   assert.match(await read({ body, rule, headers: HTML }), /\nShop\n\[…\]\nNo price$/);
 });
 
+test('a long script or comment after the error does not displace it', async (t) => {
+  const read = await openReader(t);
+  for (const hidden of [`<script>${'track();'.repeat(3_000)}</script>`, `<!--${'dump '.repeat(3_000)}-->`])
+    assert.match(await read({ body: `${printLog(100)}No price${hidden}`, headers: HTML }), /\nNo price$/);
+});
+
 test('only a failed 401 quotes the reason in WWW-Authenticate', async (t) => {
   const read = await openReader(t);
   const reason = 'error="invalid_token", error_description="expired"';
