@@ -52,22 +52,11 @@ export function packBatch(
 ): EncodedPayload {
   const blobs: Uint8Array[] = [];
   const raft = batch.raft.map((message) => encodeMessage(message, blobs, entryBytes));
-  const { notes, clockMs, clusterMs, scheduling } = batch;
-  const led = encodeMark(batch);
+  const { notes, clockMs, clusterMs, scheduling, led } = batch;
   return {
     headerJson: JSON.stringify({ ...origin, toInstance, raft, notes, clockMs, clusterMs, scheduling, led }),
     blobs,
   };
-}
-
-/** Every heartbeat has a mark. It usually trails the scheduling period by a moment, and then only that lag is sent. */
-const encodeMark = ({ led, scheduling }: PeerBatch): PeerBatch['led'] | number =>
-  led && led.term === scheduling?.term ? scheduling.throughMs - led.throughMs : led;
-
-function decodeMark(led: unknown, scheduling: unknown): Pick<PeerBatch, 'led'> {
-  const isLag = typeof led === 'number' && isSchedulingPeriod(scheduling);
-  const mark = isLag ? { term: scheduling.term, throughMs: scheduling.throughMs - led } : led;
-  return mark === null || isLeaderMark(mark) ? { led: mark } : {};
 }
 
 function encodeMessage(message: Message, blobs: Uint8Array[], entryBytes: EntryEncodingCache): unknown {
@@ -142,7 +131,7 @@ export function unpackBatch({ head, bytes }: DecodedFrame, from: MemberId, toNod
     notes,
     clockMs: clockMs as number,
     clusterMs: clusterMs as number,
-    ...decodeMark(led, scheduling),
+    ...((led === null || (typeof led === 'number' && Number.isSafeInteger(led)) || isLeaderMark(led)) && { led }),
   };
   return { toInstance, batch: isSchedulingPeriod(scheduling) ? { ...batch, scheduling } : batch };
 }

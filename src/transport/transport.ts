@@ -46,8 +46,8 @@ export interface PeerBatch {
   readonly clusterMs: number;
   /** Versions before entry version 12 neither send nor read it. */
   readonly scheduling?: SchedulingPeriod;
-  /** Null if the sender knows none. Absent up to version 0.7.0, for which `scheduling` stands in. */
-  readonly led?: LeaderMark | null;
+  /** The sender's mark, or its lag behind `scheduling` (leader-mark.ts). Null if the sender knows none. */
+  readonly led?: LeaderMark | number | null;
 }
 
 /** The last cluster time at which the leader of this term is known to have worked. */

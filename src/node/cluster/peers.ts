@@ -7,6 +7,7 @@ import { extractNodeId } from '../../raft/types.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { EntryContent } from '../../tasks/log/entry.ts';
 import { getMaxPayloadWarning } from '../../transport/counts.ts';
+import { readMark, shortenMark } from '../../transport/leader-mark.ts';
 import type { PeerBatch, Transport } from '../../transport/transport.ts';
 import type { LeaderMarks } from '../downtime/leader-marks.ts';
 import type { ClusterClock } from '../replication/cluster-clock.ts';
@@ -151,22 +152,19 @@ export class PeerMessenger {
         clockMs: clock.ownMs(),
         clusterMs: clock.nowMs(),
         ...(scheduling && { scheduling }),
-        ...(isForNextLeader && { led: this.marks?.own ?? null }),
+        ...(isForNextLeader && { led: shortenMark(this.marks?.own ?? null, scheduling) }),
       });
     }
   }
 
-  #handleBatch(
-    { take, onMessage }: PeersListener,
-    from: MemberId,
-    { raft, notes, clockMs, clusterMs, scheduling, led = scheduling }: PeerBatch,
-    incarnation?: number,
-  ): void {
+  #handleBatch({ take, onMessage }: PeersListener, from: MemberId, batch: PeerBatch, incarnation?: number): void {
     const { clock, dropped } = this.#options;
+    const { raft, notes, clockMs, clusterMs, scheduling } = batch;
     this.failureDetector.recordContact(from, incarnation);
     if (!clock.addSample(from, clockMs, raft.some(isLeaderMessage) ? clusterMs : null))
       dropped(from, 'invalid timestamp');
     if (scheduling !== undefined) this.uptime?.learn(scheduling, raft.some(isLeaderMessage));
+    const led = readMark(batch);
     if (led && raft.some(isLeaderMessage)) this.marks?.onLeaderMark(led);
     else if (led) this.marks?.onVote(from, led);
     if (raft.length > 0) take({ type: 'receive', messages: raft });
