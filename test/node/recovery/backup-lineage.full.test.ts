@@ -20,7 +20,8 @@ function createInstallation(t: TestContext) {
   async function backUp(name: string, prepare?: (node: SchedulerNode) => Promise<unknown>): Promise<string> {
     let log = '';
     const node = await startReadyNode(at(name));
-    const scheduler = createScheduledBackups(node, values, {}, pino({}, { write: (line) => (log += line) }));
+    const settings = { ...values, dataDir: at(name) };
+    const scheduler = createScheduledBackups(node, settings, {}, pino({}, { write: (line) => (log += line) }));
     try {
       await prepare?.(node);
       scheduler?.start();
