@@ -1,4 +1,4 @@
-import { accessSync, constants, existsSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { StorageRefused } from './log/log-store.ts';
@@ -76,8 +76,8 @@ export function assertDirectoryAccess(directory: string): void {
       accessSync(path, constants.R_OK | constants.W_OK | (path === directory ? constants.X_OK : 0));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EACCES') return;
-      const remedy =
-        'Run xcron as the owner of the directory, or make this user the owner of the directory and all files in it.';
+      const user = process.getuid === undefined ? 'this user' : `this user (id ${process.getuid()})`;
+      const remedy = `Run xcron as the owner (id ${statSync(path).uid}), or make ${user} the owner of the directory and all files in it.`;
       throw new StorageRefused('io', `this user has no write permission for ${resolve(path)}`, remedy, error);
     }
   }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { findPasteArtifact, formatNameSuggestion } from '../../lib/text/did-you-mean.ts';
@@ -88,6 +89,8 @@ export function loadConfiguration(input: ConfigurationInput): LoadConfigurationR
   const { flags, environment, readText } = input;
   const file = input.readsFile === false ? EMPTY_FILE_SETTINGS : readFile(input);
   const warnings = [...findUnknownVariables(environment), ...findQuotedSecrets(environment), ...file.notes];
+  if (input.readsFile !== false && file.path === null && !canEnterWorkingDirectory())
+    warnings.push('this user cannot enter the working directory, so any xcron.toml in it is ignored');
   const problems = [...file.problems];
   const sources = listSources(input, file);
   const values: Partial<Record<SettingName, unknown>> = {};
@@ -107,9 +110,9 @@ export function loadConfiguration(input: ConfigurationInput): LoadConfigurationR
     values[name] = value;
     from[name] = found?.from ?? 'default';
   }
-  // One file serves both to bootstrap a cluster and to join it later.
-  const isFromFile = (name: SettingName): boolean => from[name] === file.rawValues.get(name)?.from;
-  if (values.join === true && !isFromFile('join') && isFromFile('peers')) {
+  // One settings or Compose file serves both to bootstrap a cluster and to join it later.
+  const isJoinFromFile = from.join === file.rawValues.get('join')?.from;
+  if (values.join === true && !isJoinFromFile && flags.peers === undefined && from.peers !== 'default') {
     values.peers = [];
     from.peers = 'overridden by join';
   }
@@ -166,6 +169,8 @@ const EMPTY_FILE_SETTINGS: FileSettings = {
   newNodeErrors: [],
 };
 
+const canEnterWorkingDirectory = (): boolean => existsSync('.');
+
 function readFile({ flags, environment, readText }: ConfigurationInput): FileSettings {
   const explicitPath = flags.config ?? (environment[CONFIG_VARIABLE] || undefined);
   const path = String(explicitPath ?? './xcron.toml');
@@ -173,6 +178,7 @@ function readFile({ flags, environment, readText }: ConfigurationInput): FileSet
     const text = readText(path);
     if (text !== null) return readConfigurationFile(path, text);
   } catch (error) {
+    if (explicitPath === undefined && !canEnterWorkingDirectory()) return EMPTY_FILE_SETTINGS;
     return {
       ...EMPTY_FILE_SETTINGS,
       problems: [`${escapeControlCharacters(path)} cannot be read: ${messageOf(error)}`],

@@ -354,7 +354,7 @@ export const SETTINGS = {
   join: setting(
     booleanType,
     false,
-    'with an empty data directory: join an existing cluster, even if the file sets peers',
+    'with an empty data directory: join an existing cluster, even if the file or a variable sets peers',
   ),
   role: setting<NodeRole>(
     oneOf(NODE_ROLES),

@@ -344,6 +344,17 @@ describe('NATS and cluster settings', () => {
       assert.ok(loadValidConfiguration({ flags: { natsUrl, ...flags } }).ok);
   });
 
+  test('join from a flag or a variable overrides the peers of a variable, but not those of a flag', () => {
+    const environment = { XCRON_NATS_URL: '127.0.0.1', XCRON_PEERS: 'n1,n2,n3' };
+    const joining = { environment: { ...environment, XCRON_JOIN: 'true' } };
+    for (const given of [joining, { environment, flags: { join: 'true' } }]) {
+      const { values } = loadValidConfiguration(given);
+      assert.deepEqual([values.join, values.peers], [true, []]);
+    }
+    assert.match(configurationErrors({ ...joining, flags: peers }).join(), /contradict each other/);
+    assert.match(configurationErrors({ environment, ...tomlSource('join = true') }).join(), /contradict each other/);
+  });
+
   test('join from a flag or a variable overrides the peers of a file, but join in the same file contradicts them', () => {
     const toml = 'nats_url = "127.0.0.1"\npeers = ["n1", "n2", "n3"]';
     for (const given of [{ flags: { join: 'true' } }, { environment: { XCRON_JOIN: 'true' } }]) {

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { MAIL_SCHEME, MAIL_TARGET } from '../../../tasks/callbacks/mail-url.ts';
-import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress } from './connections/ssrf-guard.ts';
+import { type AddressRules, CLUSTER_PORT_DENY_REASON, checkAddress, isLoopback } from './connections/ssrf-guard.ts';
 
 /**
  * The maximum length of the percent-encoded URL. Proxies and servers commonly accept 8 KiB for the request line, and
@@ -118,13 +118,19 @@ export function checkCallbackUrl(text: string, rules: AddressRules): Result<Call
   const { hostname, port } = parsed.value;
   const reason = findHostDenyReason(hostname, port, rules);
   if (reason !== null) {
-    const remedy = /own HTTP|callback_deny/.test(reason)
-      ? ''
-      : '. To allow it, add it to the callback_allow setting of the nodes';
-    return refuse('callback_url_address', `${hostname} port ${port} may not be called: ${reason}${remedy}`);
+    const isOwnHost = isIP(hostname) === 0 ? isLocalhost(hostname) : isLoopback(hostname);
+    const sentences = [`${hostname} port ${port} may not be called: ${reason}`];
+    if (isOwnHost) sentences.push(CONTAINER_ADVICE);
+    if (!/own HTTP|callback_deny/.test(reason))
+      sentences.push(`${isOwnHost ? 'Otherwise' : 'To allow it'}, add it to the callback_allow setting of the nodes`);
+    return refuse('callback_url_address', sentences.join('. '));
   }
   return parsed;
 }
+
+const CONTAINER_ADVICE =
+  "If xcron runs in a container, this address is that container: write the other container's name, or " +
+  'host.docker.internal for the host';
 
 /** `localhost`, `LOCALHOST.` and `app.localhost` always mean loopback, regardless of DNS (RFC 6761 §6.3). */
 export const isLocalhost = (hostname: string): boolean => /(^|\.)localhost\.?$/i.test(hostname);

@@ -160,3 +160,12 @@ test('the caching URL parser returns the same results as the uncached one', () =
     }
   }
 });
+
+test("the refusal of a loopback address says what to write in a container, also on the node's own port", () => {
+  const refusalOf = (url: string, rules = strict): string => JSON.stringify(checkCallbackUrl(url, rules));
+  for (const host of ['localhost', 'app.localhost', '127.0.0.1', '[::1]'])
+    assert.match(refusalOf(`http://${host}:9000/`), /container's name, or host\.docker\.internal.*callback_allow/);
+  assert.match(refusalOf('http://localhost:8000/', open), /host\.docker\.internal for the host"/);
+  assert.match(refusalOf('http://node2.example:8000/', open), /own HTTP ports"/);
+  assert.match(refusalOf('http://224.0.0.1/'), /may not be called: [^"]*\. To allow it/);
+});
