@@ -12,8 +12,9 @@ RUN cd /opt/xcron && cp npm-shrinkwrap.json package-lock.json && npm ci --ignore
 
 FROM node:24-slim
 COPY --from=build /opt/xcron /opt/xcron
+# A new named volume takes the owner of the directory that it is mounted on.
 RUN ln -s /opt/xcron/src/cli/xcron.mjs /usr/local/bin/xcron \
-  && install -d -o node -g node -m 0700 /var/lib/xcron
+  && install -d -o node -g node -m 0700 /var/lib/xcron /var/backups/xcron
 # A node that listens on a non-loopback address requires XCRON_API_TOKEN, and reports an error without it.
 ENV XCRON_DATA_DIR=/var/lib/xcron XCRON_HTTP_HOST=0.0.0.0
 USER node

@@ -1,5 +1,5 @@
 # Three nodes and a cluster of three NATS servers on one machine, for evaluation and as a template for three machines.
-#   cp env.example .env, fill it, docker compose up --detach     (docs/install.md)
+#   cp env.example .env, fill it, docker compose up --detach     (docs/docker.md)
 # To run "xcron store" commands, stop the node and mount its volume:
 #   docker run --rm --volume xcron_n1:/var/lib/xcron xcron store check --data-dir /var/lib/xcron
 name: xcron
@@ -23,9 +23,11 @@ x-routes: &routes
 
 x-xcron: &xcron
   image: xcron
-  build: { context: ../.., dockerfile: ops/Dockerfile }
-  # Not "always": exit codes 70 and 74 need an operator's attention. After a reboot, run "docker compose up --detach".
-  restart: "on-failure:3"
+  pull_policy: never
+  # "on-failure" would leave the nodes stopped after a reboot.
+  restart: unless-stopped
+  # By default, Docker never rotates a container's log.
+  logging: { driver: json-file, options: { max-size: 20m, max-file: "5" } }
   # Graceful shutdown waits up to 35 s for in-flight callbacks. Keep this value 25 s above XCRON_STOP_TIMEOUT.
   stop_grace_period: 60s
   networks: [bus, clients]
@@ -37,6 +39,7 @@ x-xcron: &xcron
 x-settings: &settings
   XCRON_CLUSTER: demo
   XCRON_PEERS: n1,n2,n3
+  XCRON_JOIN: ${XCRON_JOIN:-}
   XCRON_TRACE_CONTEXT: continue
   XCRON_NATS_URL: nats://nats1:4222,nats://nats2:4222,nats://nats3:4222
   XCRON_NATS_USER: xcron
@@ -57,17 +60,31 @@ services:
 
   n1:
     <<: *xcron
-    environment: { <<: *settings, XCRON_NODE_ID: n1, XCRON_HTTP_URL: "http://n1:8000" }
+    # Only one service builds the image, because concurrent builds of one tag can fail.
+    build: { context: ../.., dockerfile: ops/Dockerfile }
+    environment:
+      <<: *settings
+      XCRON_NODE_ID: n1
+      XCRON_HTTP_URL: http://n1:8000
+      XCRON_DASHBOARD_URL: http://127.0.0.1:8001
     ports: ["127.0.0.1:8001:8000"]
     volumes: ["n1:/var/lib/xcron"]
   n2:
     <<: *xcron
-    environment: { <<: *settings, XCRON_NODE_ID: n2, XCRON_HTTP_URL: "http://n2:8000" }
+    environment:
+      <<: *settings
+      XCRON_NODE_ID: n2
+      XCRON_HTTP_URL: http://n2:8000
+      XCRON_DASHBOARD_URL: http://127.0.0.1:8002
     ports: ["127.0.0.1:8002:8000"]
     volumes: ["n2:/var/lib/xcron"]
   n3:
     <<: *xcron
-    environment: { <<: *settings, XCRON_NODE_ID: n3, XCRON_HTTP_URL: "http://n3:8000" }
+    environment:
+      <<: *settings
+      XCRON_NODE_ID: n3
+      XCRON_HTTP_URL: http://n3:8000
+      XCRON_DASHBOARD_URL: http://127.0.0.1:8003
     ports: ["127.0.0.1:8003:8000"]
     volumes: ["n3:/var/lib/xcron"]
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,20 +12,18 @@ import { captureChildOutput } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { openSink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
-import { ROOT } from '../support/project-files.ts';
 import { emulateDockerBuild, type Image } from './containers/image.ts';
 import { type Passwords, type Services, servicesOfCompose, servicesOfKubernetes } from './containers/services.ts';
 
 /**
- * Tests the image, ops/compose and ops/kubernetes. With Docker, this builds the image and runs the compose file.
- * Without Docker, the image's steps run in a directory, and its containers run as processes on loopback.
+ * Tests the image, ops/compose and ops/kubernetes. The image's steps run in a directory, and its containers run as
+ * processes on loopback. docker.test.ts uses a real engine.
  */
 /** A generous timeout: on an idle machine, startup takes seconds. */
 const READY_MS_MAX = 300_000;
 const random = (): string => randomBytes(32).toString('hex');
 /** A password that could be mistaken for a number. */
 const PASSWORDS: Passwords = { apiToken: random(), clusterSecret: random(), natsPassword: `12e34f${random()}` };
-const hasDocker = spawnSync('docker', ['info', '--format', '{{.ServerVersion}}']).status === 0;
 
 describe('the container deployments, run as processes', () => {
   let folder: string;
@@ -63,34 +61,6 @@ describe('the container deployments, run as processes', () => {
       );
     });
   }
-});
-
-test('Docker builds the image, and the compose file starts three voters', {
-  skip: !hasDocker && 'there is no Docker engine',
-}, async (t) => {
-  const env = {
-    ...process.env,
-    // A separate project name avoids disturbing a cluster that a developer is running on this machine.
-    COMPOSE_PROJECT_NAME: 'xcron-check',
-    XCRON_API_TOKEN: PASSWORDS.apiToken,
-    XCRON_CLUSTER_SECRET: PASSWORDS.clusterSecret,
-    XCRON_NATS_PASSWORD: PASSWORDS.natsPassword,
-  };
-  const docker = (args: string, cwd = join(ROOT, 'ops', 'compose')) => {
-    const { status, stdout, stderr } = spawnSync('docker', args.split(' '), { cwd, env, encoding: 'utf8' });
-    return { status, output: `docker ${args}\n${stdout}${stderr}` };
-  };
-  const assertSucceeds = ({ status, output }: ReturnType<typeof docker>): void => assert.equal(status, 0, output);
-  assertSucceeds(docker('build -f ops/Dockerfile -t xcron .', ROOT));
-  t.after(() => assertSucceeds(docker('compose down --volumes')));
-  assertSucceeds(docker('compose up --detach --wait'));
-  let membersOutput = '';
-  const haveThreeVoters = (): boolean => {
-    membersOutput = docker('compose exec -T n1 xcron cluster members').output;
-    return membersOutput.match(/voter/g)?.length === 3;
-  };
-  await until(haveThreeVoters, () => membersOutput, READY_MS_MAX);
-  assertSucceeds(docker('compose exec -T n1 xcron cluster status'));
 });
 
 /** Starts a process for each container, and returns the URLs of the nodes once they are ready. */

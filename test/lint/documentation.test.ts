@@ -57,6 +57,15 @@ test('the commands that docs/upgrades.md repeats are those of docs/install.md, w
   );
 });
 
+test("the README's Docker commands are those of docs/docker.md, where they are tested", () => {
+  const [, commands] = /readme:docker -->\n```sh\n([\s\S]*?)\n```/.exec(readProjectFile('README.md')) ?? [];
+  const tested = readProjectFile('docs/docker.md').split('\n');
+  assert.deepEqual(
+    commands?.split('\n').filter((line) => !tested.includes(line)),
+    [],
+  );
+});
+
 test('docs/events.md lists every event kind', () => {
   const page = readProjectFile('docs/events.md');
   assert.deepEqual(
@@ -124,7 +133,7 @@ const SEARCH_TERMS = {
   TLS: 'security',
   Prometheus: 'metrics',
   configuration: 'settings',
-  Docker: 'install',
+  Docker: 'docker',
   Kubernetes: 'install',
   restore: 'backups',
   upgrade: 'upgrades',

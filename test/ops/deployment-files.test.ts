@@ -27,6 +27,10 @@ interface Service {
   readonly image: string;
   readonly environment: Readonly<Record<string, string>>;
   readonly volumes: readonly string[];
+  readonly ports?: readonly string[];
+  readonly build?: { readonly context: string; readonly dockerfile: string };
+  readonly pull_policy: string;
+  readonly logging: { readonly options: Readonly<Record<string, string>> };
   readonly restart: string;
   readonly stop_grace_period: string;
 }
@@ -136,6 +140,52 @@ describe('the Docker image', () => {
   }
 });
 
+/** Expands variables as Compose does if only the required ones are set. */
+const interpolate = (environment: Readonly<Record<string, string>>) =>
+  Object.fromEntries(
+    Object.entries(environment).map(([name, value]) => [
+      name,
+      value.replace(/\$\{\w+:\?[^}]*\}/, 'f'.repeat(32)).replace(/\$\{\w+:-([^}]*)\}/, '$1'),
+    ]),
+  );
+
+for (const folder of ['ops/docker', 'ops/compose']) {
+  describe(`the nodes of ${folder}`, () => {
+    const dockerfile = readProjectFile('ops/Dockerfile');
+    const services = Object.values<Service>(parse(readProjectFile(`${folder}/compose.yaml`), { merge: true }).services);
+    const nodes = services.filter(({ ports }) => ports !== undefined);
+
+    test('have valid settings, and link to their port on the host', () => {
+      assert.ok(nodes.length > 0);
+      for (const { environment, ports } of nodes) {
+        const variables = { ...parseAssignments(dockerfile), ...interpolate(environment) };
+        assert.deepEqual(validateEnvironment(variables), []);
+        assert.deepEqual(ports, [`${new URL(variables.XCRON_DASHBOARD_URL).host}:${SETTINGS.httpPort.fallback}`]);
+      }
+    });
+    test('have time for in-flight callbacks, return after a reboot, and rotate their logs', () => {
+      for (const { stop_grace_period: grace, restart, logging } of nodes) {
+        assert.ok(Number(/^(\d+)s$/.exec(grace)?.[1]) * 1_000 > STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS);
+        assert.equal(restart, 'unless-stopped');
+        assert.match(logging.options['max-size'], /^\d+m$/);
+      }
+    });
+    test("mount volumes only on directories of the image's user", () => {
+      const owned = /install -d -o node .* 0700 (.*)/.exec(dockerfile)?.[1]?.split(' ') ?? [];
+      for (const volume of nodes.flatMap(({ volumes }) => volumes))
+        assert.ok(owned.includes(volume.split(':')[1]), volume);
+    });
+    test('build their image once, and never pull one of that name', () => {
+      assert.deepEqual(
+        services.flatMap(({ build }) => (build ? join(folder, build.context, build.dockerfile) : [])),
+        ['ops/Dockerfile'],
+      );
+      for (const service of services.filter(({ image }) => image === 'xcron'))
+        assert.equal(service.pull_policy, 'never');
+    });
+  });
+}
+
 describe('the compose file', () => {
   const folder = 'ops/compose';
   const compose = parse(readProjectFile(`${folder}/compose.yaml`), { merge: true });
@@ -143,10 +193,6 @@ describe('the compose file', () => {
   const services: readonly (readonly [string, Service])[] = Object.entries(compose.services);
   const nodes = services.filter(([, { image }]) => image === 'xcron');
   const brokers = services.filter(([, { image }]) => image !== 'xcron').map(([name]) => name);
-  const interpolate = (environment: Readonly<Record<string, string>>) =>
-    Object.fromEntries(
-      Object.entries(environment).map(([name, value]) => [name, value.replace(/\$\{\w+:\?[^}]*\}/, 'f'.repeat(32))]),
-    );
 
   test('the compose file has three nodes that bootstrap one cluster with valid settings', () => {
     const image = parseAssignments(/^ENV (.*)$/m.exec(readProjectFile('ops/Dockerfile'))?.[1] ?? '');
@@ -179,12 +225,6 @@ describe('the compose file', () => {
     assert.ok(readProjectFile('.gitignore').split('\n').includes('.env'));
     assert.ok(readProjectFile('.dockerignore').split('\n').includes('**/.env'));
   });
-  test('the compose file allows time for in-flight callbacks and limits restarts', () => {
-    for (const [name, { stop_grace_period: grace, restart }] of nodes) {
-      assert.ok(Number(/^(\d+)s$/.exec(grace)?.[1]) * 1_000 > STOP_TIMEOUT_MS + FINAL_RESULTS_TIMEOUT_MS, name);
-      assert.match(restart, /^on-failure:\d$/, name);
-    }
-  });
   test('the compose file gives each node its own data volume', () => {
     const data = parseAssignments(readProjectFile('ops/Dockerfile')).XCRON_DATA_DIR;
     for (const [name, { volumes }] of nodes) assert.deepEqual(volumes, [`${name}:${data}`]);
@@ -193,10 +233,7 @@ describe('the compose file', () => {
       nodes.map(([name]) => name),
     );
   });
-  test('the compose file references existing files and connects all NATS servers to each other', () => {
-    const { build } = compose['x-xcron'];
-    assert.equal(join(ROOT, folder, build.context), ROOT.replace(/\/$/, ''));
-    assert.ok(existsSync(join(ROOT, build.dockerfile)));
+  test('the compose file connects all NATS servers to each other', () => {
     const configuration = readProjectFile(`${folder}/nats.conf`);
     for (const broker of brokers) {
       const routes = Object.entries<string>(compose.services[broker].environment).filter(([name]) =>

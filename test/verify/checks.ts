@@ -168,7 +168,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'receivers', lane: 'waits', command: checkTests('receivers'), needs: [GO] },
     { name: 'python-sdk', lane: 'waits', command: checkTests('python-sdk') },
     { name: 'go-sdk', lane: 'waits', command: checkTests('go-sdk'), needs: [GO] },
-    { name: 'containers', lane: 'waits', command: checkTests('containers') },
+    { name: 'containers', lane: 'waits', command: checkTests('containers', 'docker') },
     { name: 'helm', lane: 'waits', command: checkTests('helm'), lock: CONDA_CACHE },
     { name: 'image', lane: 'waits', command: checkTests('image') },
     { name: 'backups', lane: 'waits', command: checkTests('backups'), lock: CONDA_CACHE },

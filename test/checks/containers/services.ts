@@ -37,7 +37,7 @@ export function servicesOfCompose({ apiToken, clusterSecret, natsPassword }: Pas
       isNode: image === 'xcron',
       host,
       environment: mapValues(environment, (value) =>
-        value.replace(/\$\{(\w+):\?[^}]*\}/g, (_, name: string) => given[name] ?? ''),
+        value.replace(/\$\{(\w+):[?-][^}]*\}/g, (_, name: string) => given[name] ?? ''),
       ),
     }),
   );
