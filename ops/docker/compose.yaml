@@ -31,7 +31,8 @@ services:
     pull_policy: never
     command: ["listen", "--host", "0.0.0.0"]
     restart: unless-stopped
-    healthcheck: { disable: true }
+    # The image's check is for a node, and "up --wait" fails on a disabled one.
+    healthcheck: { test: ["CMD", "true"] }
 
 volumes:
   xcron-data: {}

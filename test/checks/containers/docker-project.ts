@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { cpSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { appendFileSync, cpSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { captureChildOutput } from '../../harness/node-process.ts';
@@ -41,6 +41,8 @@ export async function copyDockerProject(): Promise<DockerProject> {
     assert.match(text, new RegExp(`^name: ${name}`, 'm'));
     writeFileSync(join(root, path), text);
   }
+  // These files then do not invalidate the cached package.
+  appendFileSync(join(root, '.dockerignore'), '.dockerignore\nops/Dockerfile\nops/*/compose.yaml\n');
   const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !/^(?:XCRON|COMPOSE)_/.test(key)));
 
   async function run(folder: string, script: string, exitCode = 0): Promise<string> {
