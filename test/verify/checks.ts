@@ -172,7 +172,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'helm', lane: 'waits', command: checkTests('helm'), lock: CONDA_CACHE },
     { name: 'image', lane: 'waits', command: checkTests('image') },
     { name: 'backups', lane: 'waits', command: checkTests('backups'), lock: CONDA_CACHE },
-    { name: 'launcher', lane: 'waits', command: lintTests('launcher', 'bundle', 'system-tools') },
+    { name: 'launcher', lane: 'waits', command: lintTests('launcher', 'launcher-as-init', 'bundle', 'system-tools') },
     { name: 'tools', lane: 'waits', command: tests(...globSync(`test/{${TOOL_FOLDERS}}/**/*.test.ts`).sort()) },
     { name: 'kubernetes', lane: 'waits', command: checkTests('kubernetes') },
     { name: 'monitoring', lane: 'waits', command: checkTests('monitoring') },

@@ -2,6 +2,7 @@
 // tests and all scripts start here, so a single command works in a fresh clone, even with an older Node.
 import { existsSync } from 'node:fs';
 import module from 'node:module';
+import { constants } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { BUNDLE, commandLine, ensureBuilt, needsBuild, PAGES } from './build.mjs';
@@ -30,6 +31,7 @@ const NOT_BUILT_MESSAGE =
  * before the Node version is checked, because better-sqlite3 crashes an older Node with SIGSEGV.
  */
 export async function launch({ root, entry, args, dev }) {
+  if (process.pid === 1) for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, exitUnlessHandled);
   // Only when npx runs xcron itself: other commands under npx may start nodes that are meant to outlive them.
   if (process.env.npm_command === 'exec' && process.env.npm_lifecycle_script?.includes('xcron')) exitWhenNpxExits();
   const newEnough = isNewEnough(process.versions.node, minimumNode(root));
@@ -79,6 +81,11 @@ export async function launch({ root, entry, args, dev }) {
       `the Node at ${node} does not run on this machine (${error.message}): install Node 24 and try again`,
     );
   }
+}
+
+/** Replaces the default action of a signal, which the kernel does not apply to PID 1 (pid_namespaces(7)). */
+function exitUnlessHandled(signal) {
+  if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);
 }
 
 function selectNode(root, { newEnough, dev }) {
