@@ -1,4 +1,6 @@
+import { DAY_MS, HOUR_MS } from '../../lib/base/time-units.ts';
 import { ABSENCE_CAUSES, type Absence, type ClusterRecord, type Election, type Period } from './cluster-history.ts';
+import { NOTIFY_AFTER_MS } from './problems.ts';
 
 /** A period without a working leader, and what the members have reported about it (decision 0043). */
 export interface Downtime extends Period {
@@ -11,6 +13,8 @@ const DOWNTIME_SHARE_MIN = 0.1;
 /** A planned transfer of the leadership is no downtime, unless it is slow. */
 const TRANSFER_CAUSES: readonly Election['cause'][] = ['handed_over', 'drained', 'stopped', 'removed'];
 const TRANSFER_MS_MAX = 1_000;
+/** Enough notifications to show that the downtime recurs. */
+const NOTIFIED_DOWNTIMES_MAX = 3;
 /** The range of a `Date`. */
 const DATE_MS_MAX = 8.64e15;
 
@@ -28,6 +32,16 @@ export function downtimeOf(record: ClusterRecord): Downtime | null {
     isUpperBound: record.type === 'leader' && isUpperBound(record),
     absences: record.absences ?? [],
   };
+}
+
+/**
+ * Whether the last hour had too many long downtimes to notify another, as in a loop of restarts. The count begins again
+ * at midnight UTC, so a lasting loop is reported daily.
+ */
+export function hasFrequentDowntime(history: readonly ClusterRecord[], nowMs: number): boolean {
+  const sinceMs = Math.max(nowMs - HOUR_MS, nowMs - (nowMs % DAY_MS));
+  const recent = history.filter(({ atMs }) => atMs >= sinceMs && atMs <= nowMs).flatMap((one) => downtimeOf(one) ?? []);
+  return recent.filter(({ fromMs, untilMs }) => untilMs - fromMs >= NOTIFY_AFTER_MS).length >= NOTIFIED_DOWNTIMES_MAX;
 }
 
 /** Whether the record can take this absence. It keeps one for each member and cause (I10). */
