@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, mkdirSync, renameSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, renameSync, rmdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { Configuration, LogIndex } from '../../raft/types.ts';
@@ -108,20 +108,31 @@ function truncateLocked(directory: string, options: TruncateOptions): Result<Tru
   });
 }
 
+export function removeCorruptFilesCopy(paths: GroupPaths, target: string): void {
+  for (const file of [paths.log, paths.wal, paths.guard]) rmSync(join(target, basename(file)), { force: true });
+  rmdirSync(target);
+}
+
 export function copyCorruptFiles(paths: GroupPaths, nowMs: number): string {
   const stamp = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '');
   const name = join(paths.directory, `damaged-${stamp}`);
   let target = name;
   for (let number = 2; existsSync(target); number += 1) target = `${name}-${number}`;
   mkdirSync(target, { mode: 0o700, recursive: true });
-  for (const file of [paths.log, paths.wal, paths.guard]) {
-    if (!existsSync(file)) continue;
-    const copy = join(target, basename(file));
-    copyFileSync(file, copy);
-    syncFile(copy);
+  try {
+    for (const file of [paths.log, paths.wal, paths.guard]) {
+      if (!existsSync(file)) continue;
+      const copy = join(target, basename(file));
+      copyFileSync(file, copy);
+      syncFile(copy);
+    }
+    syncDirectory(target);
+    syncDirectory(paths.directory);
+  } catch (error) {
+    // Otherwise each start would add a partial copy.
+    removeCorruptFilesCopy(paths, target);
+    throw error;
   }
-  syncDirectory(target);
-  syncDirectory(paths.directory);
   return target;
 }
 

@@ -9,7 +9,7 @@ import {
   rewriteLog,
 } from '../../../store/log/log-recovery.ts';
 import { EMPTY_LOG_BASE, type StoredLogBase, snapshotToLogBase } from '../../../store/log/log-rows.ts';
-import { copyCorruptFiles } from '../../../store/repair/store-truncate.ts';
+import { copyCorruptFiles, removeCorruptFilesCopy } from '../../../store/repair/store-truncate.ts';
 import { type GroupPaths, groupPaths } from '../../../store/store-layout.ts';
 import { openSalvagedLog } from './log-reader.ts';
 
@@ -37,7 +37,13 @@ export function salvageLog({ path, identity }: DataDirectory, state: AppliedPosi
   if (end.index < writtenIndex || (isMember && end.term > guardTerm)) return null;
   const hardState = end.term > guardTerm ? { term: end.term, votedFor: null } : { term: guardTerm, votedFor };
   const corruptFilesDir = copyCorruptFiles(paths, nowMs);
-  rewriteLog(paths, { instance, hardState, base, throughIndex: end.index, entries, lostTail: () => isMember });
+  try {
+    rewriteLog(paths, { instance, hardState, base, throughIndex: end.index, entries, lostTail: () => isMember });
+  } catch (error) {
+    // Without a replacement, the corrupt files stay in place, and the next start copies them again.
+    if (!existsSync(paths.newLog)) removeCorruptFilesCopy(paths, corruptFilesDir);
+    throw error;
+  }
   finishLogReplacement(paths);
   return corruptFilesDir;
 }
