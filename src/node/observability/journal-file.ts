@@ -4,6 +4,7 @@ import { parseChecksummedJson, toChecksummedJson } from '../../store/checksummed
 import { classifyTraceRecord } from '../../trace/line-schema.ts';
 import {
   categorizeRecord,
+  endsWithFirstCrash,
   JOURNAL_BYTES_BY_CATEGORY,
   type JournalContent,
   type JournalRecord,
@@ -62,7 +63,10 @@ export class JournalFile implements JournalStore {
     // A write in the thread pool may still be using the other temporary file.
     const temporary = `${this.#path}.exit`;
     try {
-      replaceFileSync(this.#path, temporary, this.#encode());
+      const content = this.#encode();
+      replaceFileSync(this.#path, temporary, content);
+      // A loop of restarts soon evicts the events that led to it.
+      if (endsWithFirstCrash(this.#collect())) replaceFileSync(`${this.#path}.first-crash`, temporary, content);
     } catch (error) {
       this.#onError(error as Error);
     }

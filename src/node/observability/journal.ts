@@ -46,6 +46,14 @@ export function categorizeRecord(record: JournalRecord): keyof typeof JOURNAL_BY
     : 'term';
 }
 
+export const CRASH_REASON_PREFIX = 'it crashed';
+
+/** Whether the last record is a crash, and no earlier one is. Records expire after a week. */
+export function endsWithFirstCrash(records: readonly JournalRecord[]): boolean {
+  const crash = records.find((record) => record.what === 'move' && record.reason?.startsWith(CRASH_REASON_PREFIX));
+  return crash !== undefined && crash === records.at(-1);
+}
+
 /** Removes everything that can hold users' data: the content of entries, and the preconditions that failed (I11). */
 export function stripUserData(record: JournalRecord): JournalRecord {
   if (record.what === 'move') return record;

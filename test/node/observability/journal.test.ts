@@ -143,3 +143,20 @@ test('a failed write at exit leaves no temporary file', (context) => {
   assert.equal(onError.mock.callCount(), 1);
   assert.deepEqual(readdirSync(directory), ['journal']);
 });
+
+test('the journal of a first crash is kept until a week has passed without a crash', async (context) => {
+  const { path, open } = setUp(context);
+  const exitOnDay = async (day: number, reason: string) => {
+    const journal = open();
+    const tracer = new Tracer('n1', { ...systemClock, nowMs: () => day * 24 * 3_600_000 }, journal);
+    tracer.recordLifecycle('node', 'xstate.init', 'booting');
+    tracer.recordExit(reason);
+    await journal.close();
+    return readJournal(`${path}.first-crash`, 'n1').records.at(-1)?.reason;
+  };
+  assert.equal(await exitOnDay(0, 'it received a second stop signal'), undefined);
+  assert.equal(await exitOnDay(1, 'it crashed first'), 'it crashed first');
+  assert.equal(await exitOnDay(2, 'it received a second stop signal'), 'it crashed first');
+  for (const day of [3, 8, 13]) assert.equal(await exitOnDay(day, 'it crashed again'), 'it crashed first');
+  assert.equal(await exitOnDay(21, 'it crashed later'), 'it crashed later');
+});
