@@ -38,6 +38,7 @@ import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { locateOwnNode } from './own-node.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
+import { formatTimeZoneHint } from './time-zone-hint.ts';
 
 interface CheckResult {
   readonly name: string;
@@ -87,6 +88,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
   if (configuration === null) return EXIT_CODES.usage;
   const { dataDir, secretsDir, signature, natsServerConfig } = configuration.values;
   const certificate = getCertificateFiles(configuration.values);
+  const timeZoneHint = formatTimeZoneHint(configuration, environment);
   const results = [
     checkResult('Node', 'ok', `${process.versions.node} on ${process.platform} ${process.arch}`),
     checkSqlite(),
@@ -95,6 +97,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     ...(await checkCredentials(configuration.values, environment)),
     await checkClock(),
     checkTimeZones(environment),
+    ...(timeZoneHint === null ? [] : [checkResult('time zones', 'warning', timeZoneHint)]),
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
     ...(natsServerConfig === null ? [] : [checkNatsServer(environment), ...checkNatsCertificate(natsServerConfig)]),
     ...(await checkBackups(configuration.values, environment)),

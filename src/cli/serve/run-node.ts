@@ -6,6 +6,7 @@ import { type Logger, pino } from 'pino';
 import type { LogLevel } from '../../api/admin/operation.ts';
 import { readCertificate } from '../../api/http/connections/certificates.ts';
 import { InvariantBroken } from '../../lib/base/invariant.ts';
+import { CRASH_REASON_PREFIX } from '../../node/observability/journal.ts';
 import { NewerEntryError } from '../../node/replication/applier.ts';
 import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
 import { composeNode } from '../../server/compose-node.ts';
@@ -47,6 +48,7 @@ export type NodeCompanion = (url: string) => Promise<void>;
 
 interface RunNodeOptions {
   readonly companion?: NodeCompanion | undefined;
+  readonly timeZoneHint?: string | null;
   /** How often a node with a full disk polls for free space. */
   readonly diskPollIntervalMs?: number;
 }
@@ -75,7 +77,7 @@ async function runWithRestarts(
   peering: PeeringSettings | null,
   terminal: Terminal,
   prewarmed: PrewarmedResources,
-  { companion, diskPollIntervalMs = DISK_POLL_INTERVAL_MS }: RunNodeOptions,
+  { companion, timeZoneHint, diskPollIntervalMs = DISK_POLL_INTERVAL_MS }: RunNodeOptions,
   natsServer: { current?: SupervisedNatsServer },
 ): Promise<ExitCode> {
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
@@ -182,6 +184,7 @@ async function runWithRestarts(
       hasRun = true;
       const url = `${formatLocalClientUrl(bound, getCertificateFiles(values) !== null)}${values.httpBasePath}`;
       for (const line of formatStartupBanner(bound, url, values, manifest)) terminal.out(line);
+      if (timeZoneHint) terminal.out(timeZoneHint);
       // `cluster init` has printed the first steps, which need the operator's credentials.
       if (companion === undefined && values.natsServerConfig === null)
         for (const line of formatFirstTaskHint(url, values, manifest)) terminal.out(line);
@@ -215,7 +218,7 @@ function describeCrash(error: Error): string {
   if (error instanceof NewerEntryError) return 'the cluster runs a newer version';
   const cause =
     error instanceof InvariantBroken ? `a violation of invariant ${error.invariant}` : `an uncaught ${error.name}`;
-  return `it crashed with ${cause}; see the process log`;
+  return `${CRASH_REASON_PREFIX} with ${cause}; see the process log`;
 }
 
 /** Exits immediately (exit code 70), because a node whose state cannot be trusted must not continue. */

@@ -7,6 +7,7 @@ import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type Configuration, loadConfigurationOrReport } from './print-problems.ts';
 import type { NodeCompanion } from './run-node.ts';
+import { formatTimeZoneHint } from './time-zone-hint.ts';
 
 /**
  * The minimum size of the libuv thread pool. libuv has four threads by default and uses at most half of them for DNS
@@ -52,5 +53,7 @@ export async function startCheckedNode(
   process.env.UV_THREADPOOL_SIZE = String(Math.max(POOL_THREADS_MIN, Number(process.env.UV_THREADPOOL_SIZE) || 0));
   const prewarmed = prewarm();
   const { runNode } = await import('./run-node.ts');
-  return runNode(configuration.values, peering.value, context.terminal, prewarmed, { companion });
+  // The companion is `xcron cron`, whose lines follow TZ.
+  const timeZoneHint = companion === undefined ? formatTimeZoneHint(configuration, context.environment) : null;
+  return runNode(configuration.values, peering.value, context.terminal, prewarmed, { companion, timeZoneHint });
 }
