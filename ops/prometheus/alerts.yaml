@@ -9,7 +9,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.instance }} is down"
-          description: "Read the node's last log line, fix the cause and start it. After exit code 70 or 74, it is not restarted automatically. In a cluster, other nodes take over its runs."
+          description: "Read the node's last log line, fix the cause and start it. After exit code 2, 70 or 74, systemd leaves it stopped, while Docker and Kubernetes keep restarting it. In a cluster, other nodes take over its runs."
 
       - alert: XcronAbsent
         # A Pending pod has no address, so it is not a scrape target and `up` has no series for it.
