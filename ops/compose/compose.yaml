@@ -28,6 +28,8 @@ x-xcron: &xcron
   restart: unless-stopped
   # By default, Docker never rotates a container's log.
   logging: { driver: json-file, options: { max-size: 20m, max-file: "5" } }
+  # As PID 1, Node would ignore a stop that arrives before it runs xcron's launcher.
+  init: true
   # Graceful shutdown waits up to 35 s for in-flight callbacks. Keep this value 25 s above XCRON_STOP_TIMEOUT.
   stop_grace_period: 60s
   networks: [bus, clients]

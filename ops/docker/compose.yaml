@@ -8,6 +8,8 @@ services:
     pull_policy: never
     # "on-failure" would leave the node stopped after a reboot.
     restart: unless-stopped
+    # As PID 1, Node would ignore a stop that arrives before it runs xcron's launcher.
+    init: true
     # Graceful shutdown waits up to 35 s for in-flight callbacks. Keep this value 25 s above XCRON_STOP_TIMEOUT.
     stop_grace_period: 60s
     # By default, Docker never rotates a container's log.

@@ -47,9 +47,9 @@ describe('docs/docker.md', { skip: !hasDocker && 'there is no Docker engine' }, 
       };
       await until(isPrinted, () => `${script}\n${output}`, READY_MS_MAX);
     };
-    /** Docker takes `docker kill` for a stop, and a container cannot kill its PID 1. At its CPU limit, the kernel does. */
+    /** Docker takes `docker kill` for a stop, so this kills the child of the container's init. */
     const crash = async (service: string, restarts: number): Promise<void> => {
-      await run(`docker compose exec ${service} prlimit --pid 1 --cpu=0 || true`);
+      await run(`docker compose exec ${service} sh -c 'kill -KILL $(cat /proc/1/task/1/children)' || true`);
       await untilPrinted(
         `docker inspect --format '{{.RestartCount}} {{.State.Status}}' $(docker compose ps --all --quiet ${service})`,
         new RegExp(`^${restarts} running`),
@@ -89,7 +89,7 @@ describe('docs/docker.md', { skip: !hasDocker && 'there is no Docker engine' }, 
       await run(BACK_UP);
       const lost = await client.create(TASK);
       await run(MOVE_AWAY);
-      await run('ls ~/xcron.old.*/xcron/log.db');
+      await run('find ~/xcron.old.* -name log.db | grep .');
       await run(RESTORE_FILE);
       assert.deepEqual([(await client.get(kept.id))?.id, await client.get(lost.id)], [kept.id, null]);
     });
@@ -97,9 +97,9 @@ describe('docs/docker.md', { skip: !hasDocker && 'there is no Docker engine' }, 
       const added = await client.create(TASK);
       await run('echo XCRON_BACKUP_INTERVAL=1s >> .env');
       await run(UPGRADE);
-      await run("docker compose exec xcron sh -c 'touch /tmp/now'");
+      await run('docker compose exec xcron touch /var/backups/xcron/now');
       await untilPrinted(
-        "docker compose exec xcron find /var/backups/xcron -name '*.backup' -newer /tmp/now",
+        "docker compose exec xcron find /var/backups/xcron -name '*.backup' -newer /var/backups/xcron/now",
         /xcron-/,
       );
       await run(MOVE_AWAY);
