@@ -6,7 +6,6 @@ import { type Logger, pino } from 'pino';
 import type { LogLevel } from '../../api/admin/operation.ts';
 import { readCertificate } from '../../api/http/connections/certificates.ts';
 import { InvariantBroken } from '../../lib/base/invariant.ts';
-import { CRASH_REASON_PREFIX } from '../../node/observability/journal.ts';
 import { NewerEntryError } from '../../node/replication/applier.ts';
 import type { PrewarmedResources } from '../../node/startup/prewarm.ts';
 import { composeNode } from '../../server/compose-node.ts';
@@ -81,9 +80,9 @@ async function runWithRestarts(
   natsServer: { current?: SupervisedNatsServer },
 ): Promise<ExitCode> {
   const log = createProcessLogger(values.logLevel, values.nodeId, terminal);
-  let recordExit: (reason: string) => void = () => {};
+  let recordExit: (reason: string, isCrash?: boolean) => void = () => {};
   const crash = (error: Error): never => {
-    recordExit(describeCrash(error));
+    recordExit(describeCrash(error), !(error instanceof NewerEntryError));
     return exitOnInvariantViolation(log, error);
   };
   exitOnUncaughtError(crash);
@@ -178,7 +177,7 @@ async function runWithRestarts(
     if (!opened.ok) return printListenError(opened.error);
     isStarting = false;
     const { node, bound, stop } = opened.value;
-    recordExit = (reason) => node.tracer.recordExit(reason);
+    recordExit = (reason, isCrash) => node.tracer.recordExit(reason, isCrash);
     port = bound.port;
     if (!hasRun) {
       hasRun = true;
@@ -218,7 +217,7 @@ function describeCrash(error: Error): string {
   if (error instanceof NewerEntryError) return 'the cluster runs a newer version';
   const cause =
     error instanceof InvariantBroken ? `a violation of invariant ${error.invariant}` : `an uncaught ${error.name}`;
-  return `${CRASH_REASON_PREFIX} with ${cause}; see the process log`;
+  return `it crashed with ${cause}; see the process log`;
 }
 
 /** Exits immediately (exit code 70), because a node whose state cannot be trusted must not continue. */

@@ -1,10 +1,10 @@
-import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
+import { DAY_MS } from '../../lib/base/time-units.ts';
 import { parseChecksummedJson, toChecksummedJson } from '../../store/checksummed-json.ts';
 import { classifyTraceRecord } from '../../trace/line-schema.ts';
 import {
   categorizeRecord,
-  endsWithFirstCrash,
   JOURNAL_BYTES_BY_CATEGORY,
   type JournalContent,
   type JournalRecord,
@@ -17,6 +17,8 @@ const WRITE_DELAY_MS = 200;
 const RETRY_DELAY_MS = 10_000;
 /** Twice what a node writes. A larger file is not read. */
 const FILE_BYTES_MAX = 1_024 * 1_024;
+/** A crash within this time of the previous one does not replace the journal of the first. */
+const CRASH_SERIES_GAP_MS = 7 * DAY_MS;
 const FILE_OPTIONS = { mode: 0o600 };
 
 /**
@@ -58,15 +60,19 @@ export class JournalFile implements JournalStore {
     this.#timer = setTimeout(write, this.#isFailing ? RETRY_DELAY_MS : WRITE_DELAY_MS).unref();
   }
 
-  flushSync(): void {
+  flushSync(crashedAtMs: number | null = null): void {
     if (this.#isClosed) return;
     // A write in the thread pool may still be using the other temporary file.
     const temporary = `${this.#path}.exit`;
     try {
       const content = this.#encode();
       replaceFileSync(this.#path, temporary, content);
-      // A loop of restarts soon evicts the events that led to it.
-      if (endsWithFirstCrash(this.#collect())) replaceFileSync(`${this.#path}.first-crash`, temporary, content);
+      if (crashedAtMs === null) return;
+      // A loop of restarts soon evicts the events that led to it. The copy's modification time is that of the last crash.
+      const copy = `${this.#path}.first-crash`;
+      const previousMs = statSync(copy, { throwIfNoEntry: false })?.mtimeMs ?? -Infinity;
+      if (crashedAtMs - previousMs > CRASH_SERIES_GAP_MS) replaceFileSync(copy, temporary, content);
+      utimesSync(copy, new Date(crashedAtMs), new Date(crashedAtMs));
     } catch (error) {
       this.#onError(error as Error);
     }

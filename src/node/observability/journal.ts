@@ -20,7 +20,7 @@ export interface JournalStore {
   /** Replaces the content soon. `collect` is called later, outside the current turn. */
   scheduleWrite(collect: () => readonly JournalRecord[]): void;
   /** Writes synchronously. Only for a process that is about to exit. */
-  flushSync(): void;
+  flushSync(crashedAtMs: number | null): void;
   close(): Promise<void>;
 }
 
@@ -44,14 +44,6 @@ export function categorizeRecord(record: JournalRecord): keyof typeof JOURNAL_BY
   return before?.term === term && before.vote === vote && before.role !== 'leader' && role !== 'leader'
     ? 'contact'
     : 'term';
-}
-
-export const CRASH_REASON_PREFIX = 'it crashed';
-
-/** Whether the last record is a crash, and no earlier one is. Records expire after a week. */
-export function endsWithFirstCrash(records: readonly JournalRecord[]): boolean {
-  const crash = records.find((record) => record.what === 'move' && record.reason?.startsWith(CRASH_REASON_PREFIX));
-  return crash !== undefined && crash === records.at(-1);
 }
 
 /** Removes everything that can hold users' data: the content of entries, and the preconditions that failed (I11). */

@@ -163,10 +163,10 @@ export class Tracer {
   }
 
   /** Records that the process is about to exit without a graceful shutdown, and writes the journal. */
-  recordExit(reason: string): void {
+  recordExit(reason: string, isCrash = false): void {
     this.setReason('exit', reason);
     this.recordLifecycle('node', 'exit', this.#lifecycleStates.get('node') ?? 'booting');
-    this.#journal?.flushSync();
+    this.#journal?.flushSync(isCrash ? this.#clock.nowMs() : null);
   }
 
   recordTransition(machine: TransitionRecord['machine'], of: string, event: string, from: string, to: string): void {

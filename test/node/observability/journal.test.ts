@@ -150,7 +150,7 @@ test('the journal of a first crash is kept until a week has passed without a cra
     const journal = open();
     const tracer = new Tracer('n1', { ...systemClock, nowMs: () => day * 24 * 3_600_000 }, journal);
     tracer.recordLifecycle('node', 'xstate.init', 'booting');
-    tracer.recordExit(reason);
+    tracer.recordExit(reason, reason.includes('crashed'));
     await journal.close();
     return readJournal(`${path}.first-crash`, 'n1').records.at(-1)?.reason;
   };
