@@ -3,7 +3,7 @@ import { isRecentlyActive } from '../../raft/progress.ts';
 import { isQuorum } from '../../raft/quorum.ts';
 import { extractNodeId, type MemberId } from '../../raft/types.ts';
 import type { AbsenceReport } from '../../tasks/cluster/cluster-history.ts';
-import { hasFrequentDowntime, isUpperBound, lacksAbsence, selectExplanations } from '../../tasks/cluster/downtime.ts';
+import { continuesRestartLoop, isUpperBound, lacksAbsence, selectExplanations } from '../../tasks/cluster/downtime.ts';
 import { NOTIFY_AFTER_MS } from '../../tasks/cluster/problems.ts';
 import type { LeaderElected, TaskEvent } from '../../tasks/evolve/event.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
@@ -134,7 +134,7 @@ export class DowntimeRecorder {
   #notify(lengthMs: number, isUpperBound: boolean, nowMs: number): readonly TaskEvent[] {
     const { recipient, witness, identity, dashboardUrl, onUnsupported, taskIdAt, meta } = this.#options;
     if (lengthMs < NOTIFY_AFTER_MS || recipient === null) return [];
-    if (hasFrequentDowntime(meta().history ?? [], nowMs)) return [];
+    if (continuesRestartLoop(meta().history ?? [], lengthMs, nowMs)) return [];
     if (this.#level < getSendingLevel(recipient)) {
       onUnsupported('downtime of the cluster');
       return [];

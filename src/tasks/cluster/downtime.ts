@@ -1,4 +1,4 @@
-import { DAY_MS, HOUR_MS } from '../../lib/base/time-units.ts';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../lib/base/time-units.ts';
 import { ABSENCE_CAUSES, type Absence, type ClusterRecord, type Election, type Period } from './cluster-history.ts';
 import { NOTIFY_AFTER_MS } from './problems.ts';
 
@@ -15,6 +15,8 @@ const TRANSFER_CAUSES: readonly Election['cause'][] = ['handed_over', 'drained',
 const TRANSFER_MS_MAX = 1_000;
 /** Enough notifications to show that the downtime recurs. */
 const NOTIFIED_DOWNTIMES_MAX = 3;
+/** Docker waits up to a minute before a restart, and Kubernetes five. */
+const RESTART_LOOP_MS_MAX = 10 * MINUTE_MS;
 /** The range of a `Date`. */
 const DATE_MS_MAX = 8.64e15;
 
@@ -35,10 +37,11 @@ export function downtimeOf(record: ClusterRecord): Downtime | null {
 }
 
 /**
- * Whether the last hour had too many long downtimes to notify another, as in a loop of restarts. The count begins again
- * at midnight UTC, so a lasting loop is reported daily.
+ * Whether a downtime of this length continues a loop of restarts that has been notified in the last hour. The count begins
+ * again at midnight UTC, so a lasting loop is reported daily.
  */
-export function hasFrequentDowntime(history: readonly ClusterRecord[], nowMs: number): boolean {
+export function continuesRestartLoop(history: readonly ClusterRecord[], lengthMs: number, nowMs: number): boolean {
+  if (lengthMs >= RESTART_LOOP_MS_MAX) return false;
   const sinceMs = Math.max(nowMs - HOUR_MS, nowMs - (nowMs % DAY_MS));
   const recent = history.filter(({ atMs }) => atMs >= sinceMs && atMs <= nowMs).flatMap((one) => downtimeOf(one) ?? []);
   return recent.filter(({ fromMs, untilMs }) => untilMs - fromMs >= NOTIFY_AFTER_MS).length >= NOTIFIED_DOWNTIMES_MAX;

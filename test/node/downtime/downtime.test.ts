@@ -96,3 +96,11 @@ test('the notification has the length and the cause in every format', () => {
       /about 70 s.*n1 could not use NATS/,
     );
 });
+
+test('a loop of restarts sends three alerts, and does not suppress the one about ten minutes of downtime', async (t) => {
+  const world = await start(t, ['n1']);
+  for (let count = 0; count < 5; count += 1) await world.killAll(61_000);
+  assert.equal(world.listAlerts().length, 3);
+  await world.killAll(600_000);
+  assert.equal(world.listAlerts().length, 4);
+});
