@@ -33,6 +33,7 @@ services:
     pull_policy: never
     command: ["listen", "--host", "0.0.0.0"]
     restart: unless-stopped
+    logging: { driver: local }
     # The image's check is for a node, and "up --wait" fails on a disabled one.
     healthcheck: { test: ["CMD", "true"] }
 

@@ -67,7 +67,7 @@ describe('docs/docker.md', { skip: !hasDocker && 'there is no Docker engine' }, 
   test('one node beside an application', async (t) => {
     const { run, untilPrinted, crash, connectTo } = openCompose('ops/docker');
     t.after(() => run('docker compose down --volumes'));
-    await project.run('.', START);
+    await project.run('.', START.replace('=UTC', '=Europe/Berlin'));
     const client = connectTo(8000);
     const kept = await client.create(TASK);
 
@@ -102,6 +102,7 @@ describe('docs/docker.md', { skip: !hasDocker && 'there is no Docker engine' }, 
         "docker compose exec xcron find /var/backups/xcron -name '*.backup' -newer /var/backups/xcron/now",
         /xcron-/,
       );
+      await run('docker compose down');
       await run(MOVE_AWAY);
       await run(RESTORE_NEWEST);
       assert.equal((await client.get(added.id))?.id, added.id);
