@@ -10,6 +10,8 @@ import { BUNDLE, STAMP_FILE, stampOf } from '../../src/cli/launch/build.mjs';
 import { buildAndReplaceDirectory } from './replace-directory.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+/** Their `String.raw` templates have wide characters, which cannot be escaped, so they share a small file. */
+const WIDE_TEMPLATE_MODULES = /calendar-formats[\\/](?:date-words|short-ranges|unread-days|written-dates)\.ts$/;
 
 // The stamp is computed before the build, so that a file that changes during the build triggers another one.
 const stamp = stampOf(ROOT, BUNDLE);
@@ -39,7 +41,14 @@ await buildAndReplaceDirectory(join(ROOT, BUNDLE.directory), async (outDir) => {
           // The node starts this worker by its file name, from the folder of the calling file.
           'projection-worker': join(ROOT, 'src/store/state/projection-worker.ts'),
         },
-        output: { entryFileNames: '[name].js', chunkFileNames: '[name]-[hash].js' },
+        output: {
+          entryFileNames: '[name].js',
+          chunkFileNames: '[name]-[hash].js',
+          // V8 keeps each file in memory, at two bytes a character if any is beyond Latin-1. Names and line breaks stay.
+          comments: false,
+          minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
+          codeSplitting: { groups: [{ name: 'date-patterns', test: WIDE_TEMPLATE_MODULES }] },
+        },
       },
     },
   });
