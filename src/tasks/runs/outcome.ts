@@ -2,7 +2,7 @@ import { unreachable } from '../../lib/base/invariant.ts';
 import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { destinationOf } from '../callbacks/destination.ts';
 import type { AttemptMeasurement, AttemptRef, TaskEvent } from '../evolve/event.ts';
-import type { Execution, HandlerError } from '../execution.ts';
+import type { AttemptCause, Execution, HandlerError } from '../execution.ts';
 import { NO_FREE_SLOT_RETRY_MS, RESULT_BYTES_MAX, RETRY_AFTER_MAX_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
@@ -65,6 +65,7 @@ type RequestOutcome =
       readonly kind: 'error';
       readonly error: string;
       readonly detail: string;
+      readonly cause?: AttemptCause;
       /** Whether the target may have received the request. */
       readonly sent: boolean;
       readonly startedAtMs: number;

@@ -1,3 +1,4 @@
+import type { AttemptCause } from '../../../tasks/execution.ts';
 import type { RuleVerdict, WorkerFailure } from '../../../tasks/runs/outcome.ts';
 
 /** The types of the sender's outcomes. This folder does not depend on Raft or on task state. */
@@ -76,6 +77,7 @@ export type CallbackOutcome =
       readonly kind: 'error';
       readonly error: CallbackErrorCode;
       readonly detail: string;
+      readonly cause?: AttemptCause;
       /** False guarantees that the target has not seen the request. True means that it may have. */
       readonly sent: boolean;
     } & Times)

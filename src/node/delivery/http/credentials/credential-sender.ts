@@ -1,5 +1,6 @@
 import { invariant } from '../../../../lib/base/invariant.ts';
 import { ok } from '../../../../lib/base/result.ts';
+import type { AttemptCause } from '../../../../tasks/execution.ts';
 import { maskUrl } from '../../../../tasks/retries/outage.ts';
 import { TOKEN_OUTAGE_PREFIX } from '../../../../tasks/retries/token-outage.ts';
 import { isSuccessResponse } from '../../../../tasks/runs/outcome.ts';
@@ -78,9 +79,9 @@ export function wrapSender(
     settled(outcome);
   }
 
-  function fail(attempt: PendingAttempt, error: CallbackErrorCode, detail: string): void {
+  function fail(attempt: PendingAttempt, error: CallbackErrorCode, detail: string, cause?: AttemptCause): void {
     const times = { startedAtMs: clock.nowMs(), endedAtMs: clock.nowMs() };
-    queueMicrotask(() => settle(attempt, { kind: 'error', error, detail, sent: false, ...times }));
+    queueMicrotask(() => settle(attempt, { kind: 'error', error, detail, ...(cause && { cause }), sent: false, ...times }));
   }
 
   function start(attempt: PendingAttempt): void {
@@ -99,8 +100,11 @@ export function wrapSender(
 
   function acquireToken(attempt: PendingAttempt, client: OAuthClient): void {
     const { request } = attempt;
-    const failWith = (cause: string, prefix = ''): void =>
-      fail(attempt, 'token_unavailable', `${prefix}OAuth client "${client.name}": ${cause}`);
+    const failWith = (reason: string, isOutage = false): void => {
+      const detail = `OAuth client "${client.name}": ${reason}`;
+      if (isOutage) fail(attempt, 'token_unavailable', TOKEN_OUTAGE_PREFIX + detail, 'token_outage');
+      else fail(attempt, 'token_unavailable', detail);
+    };
     const token = tokens.get(client);
     const access = tokens.accessOf(client, maskUrl(request.url) ?? '');
     if (attempt.restarts > RESTARTS_MAX) failWith('its tokens expire before the request can be sent');
@@ -116,7 +120,7 @@ export function wrapSender(
         // The old token may still work.
         else if (token !== null && tokens.isUsable(token) && (isLastAttempt || isSuitable(token, request)))
           dispatch(attempt, { client, access, token });
-        else failWith(result.error.cause, result.error.isOutage ? TOKEN_OUTAGE_PREFIX : '');
+        else failWith(result.error.cause, result.error.isOutage);
       });
       resumed.catch(options.broken);
     }
