@@ -4,6 +4,7 @@ import { benchBlocking } from './blocking.ts';
 import { benchCore } from './core.ts';
 import { benchCreate } from './create.ts';
 import { benchHistory } from './history.ts';
+import { benchIdle } from './idle.ts';
 import { benchJobCpu } from './job-cpu.ts';
 import { benchLateness } from './lateness.ts';
 import { benchLookAhead } from './look-ahead.ts';
@@ -21,12 +22,12 @@ import { benchWorkers } from './workers.ts';
 /**
  * `npm run bench` runs all benchmarks, and `npm run bench -- create` runs one. Each figure is printed with a reference:
  * an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the rows about bulk
- * creation. All arguments after `aging`, `backlog`, `job-cpu`, `scale`, `soak` or `workers` go to that
+ * creation. All arguments after `aging`, `backlog`, `idle`, `job-cpu`, `scale`, `soak` or `workers` go to that
  * benchmark. `--one-node` and `--three-nodes` select the topology of `retries`.
  */
 const ONLY_BULK_FLAG = '--bulk';
 const args = process.argv.slice(2);
-const WITH_OPTIONS = ['aging', 'backlog', 'job-cpu', 'scale', 'soak', 'workers'];
+const WITH_OPTIONS = ['aging', 'backlog', 'idle', 'job-cpu', 'scale', 'soak', 'workers'];
 const optionsIndex = args.findIndex((arg) => WITH_OPTIONS.includes(arg)) + 1;
 const options = optionsIndex > 0 ? args.splice(optionsIndex) : [];
 const optionsOf = (name: string): readonly string[] => (args.at(-1) === name ? options : []);
@@ -43,6 +44,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   million: () => benchMillion(),
   aging: () => benchAging(optionsOf('aging')),
   history: benchHistory,
+  idle: () => benchIdle(optionsOf('idle')),
   backlog: () => benchBacklog(optionsOf('backlog')),
   retries: () => benchRetries(args),
   peers: () => benchPeers(process.argv.includes(ONLY_BULK_FLAG)),
