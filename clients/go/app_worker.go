@@ -5,13 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 )
-
-// noRunsLeft tells a schedule that has ended from a wrong one, which has the same error code.
-var noRunsLeft = regexp.MustCompile(`never fires with this ends_at|no due time in the future|has already run`)
 
 // WorkOptions configures App.Work. Worker explains the fields that they share.
 type WorkOptions struct {
@@ -40,7 +36,7 @@ func (a *App) Work(ctx context.Context, options *WorkOptions) error {
 		case IsCode(err, "quota_exceeded"):
 			worker.reportError(err, nil)
 			go a.registerLater(ctx, task, worker)
-		case IsCode(err, "instant_past"), IsCode(err, "schedule_refused") && noRunsLeft.MatchString(err.Error()):
+		case hasScheduleEnded(err):
 			worker.reportError(err, nil)
 		case err != nil:
 			return err

@@ -1,6 +1,9 @@
 package xcron
 
-import "errors"
+import (
+	"errors"
+	"regexp"
+)
 
 // Error is an error response from a node. If no node responded, Code is "not_reached" and Status is 0.
 type Error struct {
@@ -9,6 +12,7 @@ type Error struct {
 	Detail string       `json:"detail"`
 	Errors []FieldError `json:"errors"`
 	TaskID string       `json:"task_id"`
+	Reason string       `json:"reason"` // Refines Code, as "schedule_ended" does.
 
 	cause   error
 	notSent bool
@@ -33,4 +37,23 @@ func WasSent(err error) bool {
 func IsCode(err error, code string) bool {
 	var apiErr *Error
 	return errors.As(err, &apiErr) && apiErr.Code == code
+}
+
+// hasScheduleEnded distinguishes a schedule that has no runs left from an invalid one, which can have the same code.
+func hasScheduleEnded(err error) bool {
+	var apiErr *Error
+	if !errors.As(err, &apiErr) {
+		return false
+	}
+	if apiErr.Reason == "" {
+		return isLegacyEndedSchedule(apiErr)
+	}
+	return apiErr.Reason == "schedule_ended"
+}
+
+var legacyEndedWording = regexp.MustCompile(`never fires with this ends_at|no due time in the future|has already run`)
+
+// isLegacyEndedSchedule interprets the refusal of a node before 0.8.0, which sends no reason.
+func isLegacyEndedSchedule(err *Error) bool {
+	return err.Code == "instant_past" || err.Code == "schedule_refused" && legacyEndedWording.MatchString(err.Detail)
 }

@@ -208,6 +208,13 @@ func TestWorkToleratesEndedScheduleButNotInvalidOne(t *testing.T) {
 	equal(t, IsCode(<-reported, "instant_past"), true)
 }
 
+func TestEndedScheduleIsRecognizedByReasonOrOlderWording(t *testing.T) {
+	equal(t, hasScheduleEnded(&Error{Code: "schedule_refused", Reason: "schedule_ended"}), true)
+	equal(t, hasScheduleEnded(&Error{Code: "schedule_refused", Detail: "the schedule has already run once"}), true)
+	equal(t, hasScheduleEnded(&Error{Code: "instant_past"}), true)
+	equal(t, hasScheduleEnded(&Error{Code: "limit_unknown", Detail: "has already run"}), false)
+}
+
 func TestStuckHandlerIsReportedAndKeepsPolling(t *testing.T) {
 	var isPolling atomic.Bool
 	address := serveHTTP2(t, func(resp http.ResponseWriter, req *http.Request) {

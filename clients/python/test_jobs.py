@@ -441,6 +441,15 @@ class Schedules(AppTestCase):
         self.assertEqual(len(self.errors), 2)
         self.assertEqual(job.enqueue(1).result(60), 1)
 
+    def test_an_ended_schedule_is_recognized_by_its_reason_or_the_older_wording(self) -> None:
+        for detail, problem, expected in (
+            ("", {"code": "schedule_refused", "reason": "schedule_ended"}, True),
+            ("the schedule has already run once", {"code": "schedule_refused"}, True),
+            ("", {"code": "instant_past"}, True),
+            ("has already run", {"code": "limit_unknown"}, False),
+        ):
+            self.assertEqual(xcron._errors._has_schedule_ended(xcron.XcronError(detail, problem)), expected)
+
     def test_a_wrong_schedule_stops_the_worker(self) -> None:
         self.app.job(schedule="0 0 30 2 *")(echo)
         with self.assertRaisesRegex(xcron.XcronError, "echo is not registered"):

@@ -9,6 +9,7 @@ export interface FieldError {
 /** The error body that a node returns (problem+json). */
 export interface Problem {
   readonly code?: string;
+  readonly reason?: string;
   readonly status?: number;
   readonly detail?: string;
   readonly errors?: readonly FieldError[];
@@ -35,14 +36,17 @@ export class XcronError extends Error {
    * `enqueueMany` never sent.
    */
   readonly code: string;
+  /** Refines `code`: `schedule_ended` for a valid schedule with no runs left. Nodes before 0.8.0 send none. */
+  readonly reason: string | null;
   readonly status: number | null;
   readonly errors: readonly FieldError[];
   /** The ID of the task that the error refers to, if the node reports one. */
   readonly taskId: string | null;
 
-  constructor(message: string, { code, status, errors, task_id }: Problem, cause?: unknown) {
+  constructor(message: string, { code, reason, status, errors, task_id }: Problem, cause?: unknown) {
     super(message, cause === undefined ? {} : { cause });
     this.code = code ?? 'not_reached';
+    this.reason = reason ?? null;
     this.status = status ?? null;
     this.errors = errors ?? [];
     this.taskId = task_id ?? null;

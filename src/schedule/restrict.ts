@@ -35,7 +35,8 @@ export function applyRestrictions(schedule: Schedule, context: ScheduleParseCont
   if (nextFireMs(inlineCalendars(restricted, context.calendars), context.nowMs) !== null) return ok(restricted);
   // Jitter delays fires but never prevents one.
   const parts = given.flatMap(([, part]) => (part === 'jitter' ? [] : [part])).join(' and ');
-  return refuse(first[1], `The schedule never fires with this ${parts}.`);
+  const message = `The schedule never fires with this ${parts}.`;
+  return refuse(first[1], message, requested.endsAtMs === undefined ? {} : { hasEnded: true });
 }
 
 type Part = ScheduleRefusal['part'];
@@ -87,8 +88,8 @@ function validateRestrictions(
   return null;
 }
 
-const refuse = (part: Part, message: string) =>
-  refused<ScheduleRefusal>({ code: 'schedule_within', message, position: null, part });
+const refuse = (part: Part, message: string, details: Pick<ScheduleRefusal, 'hasEnded'> = {}) =>
+  refused<ScheduleRefusal>({ code: 'schedule_within', message, position: null, part, ...details });
 
 /**
  * Omits restrictions that have no effect and fixes the property order, so that equal restrictions have the same form.

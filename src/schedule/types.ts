@@ -130,6 +130,8 @@ export interface ScheduleRefusal {
    * text.
    */
   readonly position: number | null;
+  /** The schedule is valid, but has no fire left before its end. */
+  readonly hasEnded?: true;
   /** The request field that is invalid. */
   readonly part:
     | 'schedule'

@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any, Protocol, TypedDict, TypeVar, overload
 
 from ._client import Client
-from ._errors import NonRetryableError, XcronError
+from ._errors import NonRetryableError, XcronError, _has_schedule_ended
 from ._event_loop import _await_inline, _resolve
 from ._job import Job, _Data, _JobSettings, _Return
 from ._key_order import _KeyOrder
@@ -31,9 +31,6 @@ if typing.TYPE_CHECKING:
 
 _RESULT_BYTES_MAX = 16 * 1024
 _DECLARING_JOBS_MAX = 200  # With more jobs, their names and settings might not fit into a poll.
-
-# Tells a schedule that has ended from a wrong one, which has the same error code.
-_NO_RUNS_LEFT = re.compile("never fires with this ends_at|no due time in the future|has already run")
 
 _Middleware = TypeVar("_Middleware", bound="Callable[[Run], Iterator[object] | AbstractContextManager[object]]")
 
@@ -189,7 +186,7 @@ class _AppWorker(Receiver):
                 job._register()
             except XcronError as error:
                 # A full quota must not stop the worker that frees it.
-                has_ended = error.code == "instant_past" or _NO_RUNS_LEFT.search(error.detail)
+                has_ended = _has_schedule_ended(error)
                 if not has_ended and error.code != "quota_exceeded":
                     raise
                 self._report_error(error, None)

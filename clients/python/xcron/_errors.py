@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -17,10 +18,23 @@ class XcronError(Exception):
         given = problem or {}
         self.detail = detail
         self.code: str = given.get("code", "not_reached")  # docs/errors.md lists them.
+        self.reason: str | None = given.get("reason")  # Refines the code, as "schedule_ended" does.
         self.status: int | None = given.get("status")  # None if no node responded.
         self.errors: Sequence[FieldError] = given.get("errors", ())
         self.task_id: str | None = given.get("task_id")
         self.was_sent = was_sent
+
+
+def _has_schedule_ended(error: XcronError) -> bool:
+    """Distinguishes a schedule that has no runs left from an invalid one, which can have the same error code."""
+    return (error.reason or _infer_legacy_reason(error)) == "schedule_ended"
+
+
+def _infer_legacy_reason(error: XcronError) -> str | None:
+    """Nodes before 0.8.0 send no reason."""
+    wording = "never fires with this ends_at|no due time in the future|has already run"
+    has_ended = error.code == "instant_past" or (error.code == "schedule_refused" and re.search(wording, error.detail))
+    return "schedule_ended" if has_ended else None
 
 
 class CallbackRefused(Exception):

@@ -1,3 +1,4 @@
+import { hasScheduleEnded } from '../../client/ended-schedule.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedItem } from '../client/received.ts';
@@ -239,8 +240,8 @@ const toApplyResult = (task: TaskFileEntry, item: WriteResult): TaskApplyResult 
   nextRuns: item.next_runs,
 });
 
-const isPastError = (task: TaskFileEntry, { code, detail = '' }: WriteError): boolean =>
-  code === 'instant_past' || (detail.includes('never fires with this ends_at') && findPastEndTime(task) !== null);
+const isPastError = (task: TaskFileEntry, { code, reason, detail = '' }: WriteError): boolean =>
+  code === 'instant_past' || (hasScheduleEnded({ code, reason, message: detail }) && findPastEndTime(task) !== null);
 
 function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly TaskFileEntry[]> {
   let batch: TaskFileEntry[] = [];

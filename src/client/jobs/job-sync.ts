@@ -1,4 +1,5 @@
 import { runDetached } from '../async-context.ts';
+import { hasScheduleEnded } from '../ended-schedule.ts';
 import { XcronError } from '../errors.ts';
 import { isRetryable, sleep } from '../requests/retry.ts';
 import type { CallOptions, NewTask } from '../types.ts';
@@ -86,7 +87,7 @@ export async function syncAndWork(
   const overQuota: JobSchedule[] = [];
   for (const schedule of context.schedules)
     await register(context, schedule, {}).catch((error: unknown) => {
-      if (!(error instanceof XcronError && (error.code === QUOTA_FULL || hasEnded(error)))) throw error;
+      if (!(error instanceof XcronError && (error.code === QUOTA_FULL || hasScheduleEnded(error)))) throw error;
       onError(`xcron: ${error.message}`, error.status);
       if (error.code === QUOTA_FULL) overQuota.push(schedule);
     });
@@ -101,10 +102,6 @@ export async function syncAndWork(
     },
   };
 }
-
-/** Tells a schedule that has no runs left from a wrong one, which can have the same error code. */
-const hasEnded = ({ code, message }: XcronError): boolean =>
-  code === 'instant_past' || /never fires with this ends_at|no due time in the future|has already run/.test(message);
 
 async function registerLater(
   context: AppSchedules,

@@ -260,6 +260,7 @@ export type RefusalCode =
 
 export interface Refusal {
   readonly code: RefusalCode;
+  readonly reason?: 'schedule_ended';
   readonly message: string;
   /** JSON Pointers to the wrong fields in the client's request. */
   readonly errors: readonly { readonly path: string; readonly message: string }[];
@@ -273,6 +274,12 @@ export const createRefusal = (code: RefusalCode, message: string, path?: string)
   code,
   message,
   errors: path === undefined ? [] : [{ path, message }],
+});
+
+/** Refuses a valid schedule that has no runs left. Clients before 0.8.0 recognize these refusals by their wording. */
+export const createEndedRefusal = (code: RefusalCode, message: string, path: string): Refusal => ({
+  ...createRefusal(code, message, path),
+  reason: 'schedule_ended',
 });
 
 /**

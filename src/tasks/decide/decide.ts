@@ -46,6 +46,7 @@ import { decideCancelRun } from './cancel-run.ts';
 import {
   type ChangeCommand,
   type CreateTask,
+  createEndedRefusal,
   createRefusal,
   type ManualRunCommand,
   type Refusal,
@@ -557,7 +558,7 @@ export function decideUpdate(
     !staysExhausted
   ) {
     const message = `the schedule has already run ${scheduledRuns === 1 ? 'once' : `${scheduledRuns} times`}`;
-    return refused(createRefusal('schedule_refused', message, '/max_runs'));
+    return refused(createEndedRefusal('schedule_refused', message, '/max_runs'));
   }
   if (keepsTimes) {
     // If `maxRuns` is raised, a task that has already had its last run may continue.
@@ -640,7 +641,8 @@ export function parseDraftSchedule(
     within === undefined ? requested : { ...requested, within: qualifyCalendarNames(within, draft) },
   );
   if (parsed.ok) return isCurrent ? parsed : ok(downgradeSchedule(parsed.value, level));
-  const { part, message } = parsed.error;
+  const { part, message, hasEnded } = parsed.error;
+  if (hasEnded) return refused(createEndedRefusal('schedule_refused', message, `/${part}`));
   return refused(createRefusal(part === 'timezone' ? 'timezone_refused' : 'schedule_refused', message, `/${part}`));
 }
 

@@ -1,7 +1,14 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { OnceSchedule, Schedule } from '../../schedule/types.ts';
 import { createOutOfScopeKeyRefusal, isInScope } from '../access/access-scope.ts';
-import { createRefusal, type EnqueueJob, type Refusal, type TaskChanges, type TaskDraft } from '../decide/command.ts';
+import {
+  createEndedRefusal,
+  createRefusal,
+  type EnqueueJob,
+  type Refusal,
+  type TaskChanges,
+  type TaskDraft,
+} from '../decide/command.ts';
 import { buildDefinition, type DecisionContext, parseDraftSchedule, parseUpdatedSchedule } from '../decide/decide.ts';
 import { changedFields, pickChanges } from '../decide/put.ts';
 import type { Execution } from '../execution.ts';
@@ -87,7 +94,9 @@ function planInstant(
     const mayBePurged = draft.ifPast === 'run' && schedule.atMs < context.nowMs - FINISHED_TASK_RETENTION_MS;
     const message =
       'the time is over seven days old, so the job may have run and been purged. Enqueue it to run it now';
-    return mayBePurged ? refused(createRefusal('instant_past', message, '/schedule')) : ok(planCreation(task, draft));
+    return mayBePurged
+      ? refused(createEndedRefusal('instant_past', message, '/schedule'))
+      : ok(planCreation(task, draft));
   }
   if (getInstantMs(task) === schedule.atMs && task.state !== 'cancelled') return ok(planChange(task, draft));
   // J2. A run that is no longer retained may have started.

@@ -1,6 +1,6 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { OccurrenceSpan, Schedule } from '../../schedule/types.ts';
-import { createRefusal, type Refusal, type TaskDraft } from '../decide/command.ts';
+import { createEndedRefusal, type Refusal, type TaskDraft } from '../decide/command.ts';
 import { consumeOccurrences } from '../evolve/evolve-occurrences.ts';
 import type { Execution } from '../execution.ts';
 import type { PastInstantPolicy } from '../fields/choices.ts';
@@ -60,7 +60,7 @@ export function waitingDueMs(task: Task, context: PlanContext): number | null {
 }
 
 const NO_DUE_TIME = refused(
-  createRefusal('schedule_refused', 'the schedule has no due time in the future', '/schedule'),
+  createEndedRefusal('schedule_refused', 'the schedule has no due time in the future', '/schedule'),
 );
 
 interface PlannedDueTime {
@@ -94,7 +94,7 @@ function planInstant(
   // The due time is part of the execution id, so it must be later than that of every earlier run.
   if (ifPast === 'run') return ok({ nextAtMs: atMs > takenThroughMs ? atMs : Math.max(nowMs, takenThroughMs + 1) });
   const message = `the instant ${new Date(atMs).toISOString()} is in the past; it may be at most ${INSTANT_PAST_MAX_MS / 1_000} s ago`;
-  return refused(createRefusal('instant_past', message, '/schedule'));
+  return refused(createEndedRefusal('instant_past', message, '/schedule'));
 }
 
 export function planUpdatedSchedule(

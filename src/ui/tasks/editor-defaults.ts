@@ -19,8 +19,8 @@ interface TimeoutDefault {
 export function describeDefaultTimeout(form: TaskForm, preview: Preview | null): TimeoutDefault {
   const placeholder = `${DEFAULT_TIMEOUT_TEXT} (default)`;
   if (isForWorker(form)) return { placeholder };
-  if (preview === null) return { placeholder: 'depends on the schedule' };
-  if (preview.text.startsWith('Once, '))
+  if (preview?.kind === undefined) return { placeholder: 'depends on the schedule' };
+  if (preview.kind === 'once')
     return { placeholder, explanation: 'The default is extended while the host is busy with earlier requests.' };
   if (form.limit.trim() !== '' || form.give_up_after.trim() !== '')
     return { placeholder: `${DEFAULT_TIMEOUT_TEXT}, up to ${TIMEOUT_MAX_TEXT} after a timeout` };

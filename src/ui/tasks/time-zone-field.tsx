@@ -8,10 +8,10 @@ import { InputField } from '../components/field.tsx';
 const ZONES: readonly string[] = Intl.supportedValuesOf('timeZone');
 const BROWSER_ZONE: string = new Intl.DateTimeFormat().resolvedOptions().timeZone;
 
-/** The node's description of a cron schedule ends with the zone in parentheses. Scoped tokens may request it too. */
+/** Uses a preview, because scoped tokens may request it too. */
 function useDefaultZone(client: ApiClient): string | undefined {
   const { value } = useFetch<Preview>(client, 'v1/schedule/preview', { format: '@daily', count: 1 }, 0);
-  return value?.text.match(/\((\S+)\)$/)?.[1];
+  return value?.timezone;
 }
 
 interface TimeZoneFieldProps {

@@ -14,6 +14,7 @@ export interface FieldError {
 export interface ApiError {
   readonly failed: true;
   readonly code: ErrorCode;
+  readonly reason?: Refusal['reason'];
   readonly detail: string;
   readonly errors: readonly FieldError[];
   readonly headers: Readonly<Record<string, string>>;
@@ -30,8 +31,9 @@ export function apiError(code: ErrorCode, detail: string, errors: readonly Field
 export const fieldError = (code: ErrorCode, path: string, message: string): ApiError =>
   apiError(code, path === '' ? message : `${path} ${message}`, [{ path, message }]);
 
-export const refusalToApiError = ({ code, message, errors, taskId }: Refusal): ApiError => ({
+export const refusalToApiError = ({ code, reason, message, errors, taskId }: Refusal): ApiError => ({
   ...apiError(code, message, errors),
+  reason,
   taskId: taskId ?? null,
 });
 

@@ -13,6 +13,7 @@ export function toProblemJson(error: ApiError): BodyOf<typeof problemSchema> {
     title,
     status,
     code: error.code,
+    reason: error.reason,
     detail: error.detail,
     errors: error.errors,
     task_id: error.taskId ?? undefined,

@@ -300,6 +300,7 @@ const attemptSchema = closedObject({
   ended_at: timestampOrNull('When the response was fully received, or the attempt was abandoned.'),
   status: nullable('integer', 'The HTTP status of the response.'),
   error: nullable('string', 'The error, if no response was received.'),
+  cause: Type.Optional(enumSchema(['token_outage'], 'Set if the OAuth token endpoint was down or overloaded.')),
   excerpt: nullable(
     'string',
     'The first 200 bytes of a successful response, 1,024 from both ends of another, or the message of the final report from the target.',
@@ -499,6 +500,10 @@ export const previewSchema = closedObject({
     }),
   ),
   text: Type.String({ description: 'A human-readable description of the schedule.' }),
+  kind: Type.Optional(enumSchema(['once', 'recurring'], 'The kind of schedule. Nodes before 0.8.0 omit it.')),
+  timezone: Type.Optional(
+    Type.String({ description: 'The time zone of the schedule, or else the default. Nodes before 0.8.0 omit it.' }),
+  ),
   note: Type.Optional(
     Type.String({ description: 'A note that applies to all of these times, or the reason why there are none.' }),
   ),
@@ -520,6 +525,12 @@ export const problemSchema = closedObject({
   title: Type.String({ description: 'A human-readable summary of the error code.' }),
   status: Type.Integer({ description: 'The HTTP status.' }),
   code: enumSchema(ERROR_CODES, 'A stable, machine-readable error code.'),
+  reason: Type.Optional(
+    Type.String({
+      description:
+        'Refines `code`: `schedule_ended` for a valid schedule with no runs left. Nodes before 0.8.0 omit it.',
+    }),
+  ),
   detail: Type.String({ description: 'A human-readable explanation of the error.' }),
   errors: Type.Array(
     closedObject({

@@ -38,7 +38,7 @@ import {
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
 import { findTask, toClientView } from '../../requests/task-lookup.ts';
 import { instantSchema } from '../../requests/task-schema.ts';
-import { type ApiError, apiError, fieldError } from '../../responses/api-error.ts';
+import { type ApiError, apiError, fieldError, refusalToApiError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { previewSchema } from '../../responses/schemas.ts';
 import { type ApiContext, type ApiRequest, type ApiResponse, defineRoute } from '../../route.ts';
@@ -124,12 +124,15 @@ function previewDraft(
   const next = withoutJitter.ok ? computePreviewTimes(withoutJitter.value, context, display) : [];
   const times = next.map((time) => ({ ...time, notes: [...time.notes, ...jitterNotes(schedule, time.atMs)] }));
   const example = 'H and ~ stand for values that depend on the id of the task: these times are an example';
-  return previewResponse(times, describeTiming(created.value), dependsOnTaskId(schedule) ? example : null);
+  const described = describeTiming(created.value, display.timezone);
+  return previewResponse(times, described, dependsOnTaskId(schedule) ? example : null);
 }
 
-function refusalResponse({ code, message, errors }: Refusal, { schedule }: TaskDraft): PreviewResponse | ApiError {
-  if (code === 'instant_past') return previewResponse([], `Once, at ${schedule}`, message);
-  return apiError(code === 'timezone_refused' ? code : 'schedule_refused', message, errors);
+function refusalResponse(refusal: Refusal, { schedule, timezone }: TaskDraft): PreviewResponse | ApiError {
+  const { code, message } = refusal;
+  if (code === 'instant_past')
+    return previewResponse([], { text: `Once, at ${schedule}`, kind: 'once', timezone }, message);
+  return refusalToApiError({ ...refusal, code: code === 'timezone_refused' ? code : 'schedule_refused' });
 }
 
 /** Simulates the creation of the task, with the same decision logic as a real creation. */
@@ -176,7 +179,7 @@ const previewTask = defineRoute({
     const timezone = getScheduleTimeZone(task.definition.schedule) ?? defaults.timezone;
     return previewResponse(
       computePreviewTimes(resumed, context, { count: parseCount(request.query), timezone }),
-      describeTiming(task, node.planner.listMissingCalendars(task.definition.schedule)),
+      describeTiming(task, timezone, node.planner.listMissingCalendars(task.definition.schedule)),
       note,
     );
   },
@@ -255,15 +258,25 @@ function jitterNotes(schedule: Schedule, atMs: number): readonly string[] {
   return note === null ? [] : [note];
 }
 
-function describeTiming({ definition: { schedule, maxRuns } }: Task, missingCalendars: readonly string[] = []): string {
+type Timing = Required<Pick<JsonOf<typeof previewSchema>, 'text' | 'kind' | 'timezone'>>;
+
+function describeTiming(
+  { definition: { schedule, maxRuns } }: Task,
+  defaultZone: string,
+  missingCalendars: readonly string[] = [],
+): Timing {
   const runs =
     maxRuns === undefined || schedule.kind === 'once'
       ? ''
       : `, ${maxRuns === 1 ? 'one run' : `${maxRuns} runs`} in all`;
-  return `${describeSchedule(schedule)}${describeRestrictions(schedule, missingCalendars)}${runs}`;
+  return {
+    text: `${describeSchedule(schedule)}${describeRestrictions(schedule, missingCalendars)}${runs}`,
+    kind: schedule.kind === 'once' ? 'once' : 'recurring',
+    timezone: getScheduleTimeZone(schedule) ?? defaultZone,
+  };
 }
 
-function previewResponse(times: readonly PreviewTime[], text: string, note: string | null): PreviewResponse {
+function previewResponse(times: readonly PreviewTime[], timing: Timing, note: string | null): PreviewResponse {
   const next = times.map(
     ({ atMs, local, notes }): BodyOf<typeof previewSchema.properties.next.items> => ({
       at: new Date(atMs).toISOString(),
@@ -271,7 +284,7 @@ function previewResponse(times: readonly PreviewTime[], text: string, note: stri
       note: notes.length === 0 ? undefined : notes.join('; '),
     }),
   );
-  return jsonResponse(previewSchema, { next, text, note: note ?? undefined });
+  return jsonResponse(previewSchema, { next, ...timing, note: note ?? undefined });
 }
 
 export const schedulePreviewRoutes = [previewSchedule, previewNewTask, previewTask];

@@ -294,3 +294,17 @@ test('an unencoded plus in a preview query is treated as a plus', async () => {
   const unknown = await inject('GET', '/v1/schedule/preview?format=@daily&timezone=UTC+1');
   assertProblem(unknown, 'timezone_refused', '/timezone', /"UTC\+1".*Etc\/GMT-1/);
 });
+
+test('a preview has the kind and the time zone of the schedule as fields', async () => {
+  const server = createTestServer();
+  for (const [json, expected] of [
+    [{ schedule: '@daily' }, ['recurring', 'UTC']],
+    [{ schedule: 'CRON_TZ=Asia/Tokyo 0 9 * * *', max_runs: 1 }, ['recurring', 'Asia/Tokyo']],
+    [{ schedule: '@every 5m', timezone: 'Europe/Berlin' }, ['recurring', 'Europe/Berlin']],
+    [{ schedule: 'in 5m' }, ['once', 'UTC']],
+    [{ schedule: '2020-01-01T00:00:00Z' }, ['once', 'UTC']],
+  ]) {
+    const { kind, timezone } = await preview(server, json);
+    assert.deepEqual([kind, timezone], expected);
+  }
+});
