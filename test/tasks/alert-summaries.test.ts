@@ -194,3 +194,11 @@ function simulate(seed: number, onFailure: object): void {
       assert.equal(told.get(id), 'fail', `seed ${seed}, schedule ${ids.indexOf(id)}:\n${history}`);
   }
 }
+
+test("alerts that an earlier term never committed do not delay the next term's first one", () => {
+  const given = new Schedules();
+  for (let task = 0; task < 5; task += 1) given.decideFailure(given.start(HTTP));
+  given.groups.clear();
+  const [alert] = given.fail(HTTP).notifications;
+  assert.equal(alert.nextAtMs, given.nowMs);
+});

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { createApiClient, toQueryString } from '../../src/ui/api/client.ts';
-import type { RequestProblem } from '../../src/ui/api/problem.ts';
+import { problemFromResponse, type RequestProblem } from '../../src/ui/api/problem.ts';
 
 interface RecordedRequest {
   readonly url: string;
@@ -140,4 +140,8 @@ describe('the dashboard API client', () => {
     assert.equal(toQueryString({ name: 'a b&c', tag: '', state: null, cursor: undefined }), '?name=a+b%26c');
     assert.equal(toQueryString({}), '');
   });
+});
+
+test("a login proxy's redirect, which has status 0, asks for a new login", () => {
+  assert.equal(problemFromResponse(0, null, true).kind, 'proxy_login');
 });

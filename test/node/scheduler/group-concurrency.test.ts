@@ -200,3 +200,21 @@ test('Q13: a leader that returns counts only the jobs that still run', async (t)
   await enqueue(job('a2'), job('a3'));
   assert.equal(await takeAll(), 'a2');
 });
+
+test("Q12: a waiting worker gets a group's next job when a handler returns, before its result arrives", async (t) => {
+  const { enqueue, take, poll, cluster, clock } = await start(t);
+  await enqueue(job('a1'), job('a2'));
+  const { lease } = await take();
+  const taken: string[] = [];
+  const lists = { running: [], results: [], released: [], lost: [] };
+  const waiting = { receiver: 'mail', id: 'idle', worker: 'idle', concurrency: 1, take: 1, waitMs: 10_000, ...lists };
+  void cluster
+    .leader()
+    .node.poll(waiting, { isAllowed: () => true, onGone: () => {} })
+    .then(({ jobs = [] }) => taken.push(...jobs.map(({ body }) => JSON.parse(body).data)));
+  await clock.advance(100);
+  assert.deepEqual(taken, []);
+  await poll({ freed: [lease] });
+  await clock.advance(10);
+  assert.deepEqual(taken, ['a2']);
+});
