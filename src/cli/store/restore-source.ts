@@ -39,6 +39,7 @@ export async function withRestoreSource(
     if (statSync(source, { throwIfNoEntry: false })?.isDirectory() !== true) return restore(source);
     const name = await selectNewest(createBackupDirectory(source), terminal);
     if (!name.ok) return fail(EXIT_CODES.refused, name.error);
+    if (name.value === null) terminal.err(`xcron: ${escapeControlCharacters(source)} contains no scheduled backup`);
     return restore(name.value === null ? source : join(source, name.value));
   }
   const segments = location.key.split('/');
