@@ -68,6 +68,8 @@ export interface Attempt extends HandlerError {
   readonly error: string | null;
   /** Up to 1 KB of the body of a failed response, or the last message of a job. */
   readonly excerpt: string | null;
+  /** Since entry version 17. Read it with `causeOfStoredAttempt`, which also covers older attempts. */
+  readonly cause?: AttemptCause;
   readonly word?: JobProgress;
   /** The target was down, so the failure is not attributed to the run. */
   readonly isAway?: true;

@@ -42,7 +42,8 @@ export function explainReport(
   const cause = outcome.kind === 'withheld' ? (SENDER_CAUSES[outcome.reason] ?? withheldCause) : undefined;
   const hasWaited = waits !== undefined && totalWaitMs(waits) >= RECORDED_WAIT_MIN_MS;
   if (cause === undefined && !hasWaited) return report;
-  return { ...report, outcome: { ...report.outcome, ...(cause && { cause }), ...(hasWaited && { waits }) } };
+  const explained = cause && report.outcome.kind === 'withheld' ? { ...report.outcome, cause } : report.outcome;
+  return { ...report, outcome: { ...explained, ...(hasWaited && { waits }) } };
 }
 
 /**

@@ -4,7 +4,7 @@ import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
-import { RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
+import { isTimeoutError, RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import { RequestHistogram } from './request-histogram.ts';
 import type { StatisticsWindow } from './statistics.ts';
 
@@ -120,7 +120,7 @@ export class PathLatencyCollector {
     if (route === null) return;
     const didRespond = event.status !== null || event.error === RESPONSE_REJECTED_ERROR;
     // A failed connection has no response time, and the end of a reported job measures the work.
-    const hasLatency = definition.completion !== 'report' && (didRespond || event.error?.endsWith('_timeout') === true);
+    const hasLatency = definition.completion !== 'report' && (didRespond || isTimeoutError(event.error));
     const latencyMs = hasLatency ? event.endedAtMs - event.startedAtMs : null;
     const isFailure = event.type !== 'ExecutionSucceeded';
     const namespace = definition.namespace ?? null;

@@ -3,7 +3,7 @@ import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
-import { RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
+import { isTimeoutError, RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import type { TaskDefinition } from '../../tasks/task.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import { SLOW_RESPONSE_THRESHOLD_MS, SlowResponseCounter, type SlowTarget } from './slow-responses.ts';
@@ -199,7 +199,7 @@ export class StatisticsCollector {
     const tookMs = event.endedAtMs - event.startedAtMs;
     if (tookMs < SLOW_RESPONSE_THRESHOLD_MS) return null;
     const didRespond = event.status !== null || event.error === RESPONSE_REJECTED_ERROR;
-    if (!didRespond && event.error?.endsWith('_timeout') !== true) return null;
+    if (!didRespond && !isTimeoutError(event.error)) return null;
     if (definition.completion === 'report') return null;
     return { target: destinationOf(definition).target, tookMs };
   }

@@ -78,8 +78,9 @@ export function beginExecution(
 /** Adds the waits of a claim or a result to the newest attempt, and the cause if that attempt was withheld. */
 export function recordWaits(
   execution: Execution,
-  { waits, cause }: { readonly waits?: readonly StoredWait[]; readonly cause?: WithheldCause },
+  { waits }: { readonly waits?: readonly StoredWait[] },
   version: number,
+  cause?: WithheldCause,
 ): Execution {
   const attempt = (waits ?? cause) === undefined ? undefined : execution.attempts.at(-1);
   if (attempt === undefined || version < FEATURE_LEVELS.waits) return execution;
@@ -181,6 +182,7 @@ export function endAttempt(
   const { startedAtMs, endedAtMs, status, error, excerpt, errorType, errorStack } = measured;
   const isFree = 'isFree' in measured;
   const targetFailure = 'isAway' in measured ? ({ isAway: true } as const) : {};
+  const cause = 'cause' in measured ? { cause: measured.cause } : null;
   const result = transition === 'SUCCEED' ? 'succeeded' : 'failed';
   const thrown = { ...(errorType && { errorType }), ...(errorStack && { errorStack }) };
   const measurement = { result, startedAtMs, endedAtMs, status, error, excerpt, ...targetFailure, ...thrown } as const;
@@ -189,7 +191,7 @@ export function endAttempt(
   const ended: Execution = {
     ...execution,
     state: transitionExecution(execution.state, transition),
-    attempts: attempt === undefined ? [] : attempts.with(-1, { ...omitPoll(attempt), ...measurement }),
+    attempts: attempt === undefined ? [] : attempts.with(-1, { ...omitPoll(attempt), ...measurement, ...cause }),
     failures: execution.failures + (transition === 'SUCCEED' || isFree ? 0 : 1),
   };
   return transition === 'RETRY'

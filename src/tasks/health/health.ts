@@ -11,6 +11,7 @@ import {
 import { nextDeadlineWatch } from '../notifications/success-deadline.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
 import { isPathOfOrigin, isUnreachable, type Outage, parseTargetKeys } from '../retries/outage.ts';
+import { isTimeoutError } from '../runs/attempt-errors.ts';
 import { listInterruptions } from '../runs/interruptions.ts';
 import type { QueuedStatus, WaitReason } from '../runs/waits.ts';
 import type { TaskSummary } from '../task-summary.ts';
@@ -310,5 +311,5 @@ function describeOutage({ target, reason, sinceMs }: Outage): Pick<HealthProblem
 /** Formats an HTTP status or an error code. */
 function describeFailure(reason: string): string {
   if (/^\d+$/.test(reason)) return `HTTP ${reason}`;
-  return reason.endsWith('_timeout') && !isUnreachable(reason) ? 'timeout' : reason;
+  return isTimeoutError(reason) && !isUnreachable(reason) ? 'timeout' : reason;
 }

@@ -87,7 +87,7 @@ export const finalAttemptAtMs = (task: Task, execution: Execution): number =>
 export function decideRetry(
   task: Task,
   execution: Execution,
-  measured: AttemptMeasurement & Pick<AttemptFailed, 'isAway'>,
+  measured: AttemptMeasurement & Pick<AttemptFailed, 'isAway' | 'cause'>,
   context: OutcomeContext,
   waitMinMs = 0,
 ): AttemptFailed | ExecutionFailed {

@@ -1,9 +1,9 @@
-import type { Attempt } from '../execution.ts';
+import type { Attempt, AttemptCause } from '../execution.ts';
 import { classifyTargetFailure, type FailureKind } from './outage.ts';
 
 /**
- * Starts the stored excerpt of an attempt whose token endpoint was down or overloaded, so it must not change. Such an
- * attempt lacks `isAway`, with which members of every version would count it against the target.
+ * Starts the excerpt of an attempt whose token endpoint was down or overloaded. It must not change: 0.7.0 matches it,
+ * and below feature level 17 it is the only record of the cause.
  */
 export const TOKEN_OUTAGE_PREFIX = 'The token endpoint is unavailable. ';
 /** For this long, a node repeats the failure of a token request instead of making another. */
@@ -11,10 +11,24 @@ export const TOKEN_FAILURE_TTL_MS = 5_000;
 /** No circuit breaker probes a token endpoint, so only a retry notices that it is back. */
 export const TOKEN_RETRY_DELAY_MS_MAX = 30_000;
 
-export const isTokenOutage = ({ error, excerpt }: Pick<Attempt, 'error' | 'excerpt'>): boolean =>
-  error === 'token_unavailable' && excerpt?.startsWith(TOKEN_OUTAGE_PREFIX) === true;
+interface Failure extends Pick<Attempt, 'error' | 'cause'> {
+  readonly excerpt?: string | null;
+}
+
+/**
+ * Interprets attempts that were stored before entry version 17, which have only the wording. A target can imitate the
+ * wording, but not the error code.
+ */
+export const causeOfStoredAttempt = ({ cause, error, excerpt }: Failure): AttemptCause | undefined =>
+  cause ?? (error === 'token_unavailable' && excerpt?.startsWith(TOKEN_OUTAGE_PREFIX) ? 'token_outage' : undefined);
+
+/** Interprets the reports of senders up to 0.7.0, which have only the wording. */
+export const causeOfReportedError = (report: Failure & { readonly detail: string }): AttemptCause | undefined =>
+  causeOfStoredAttempt({ ...report, excerpt: report.detail });
+
+/** Such an attempt lacks `isAway`, with which members of every version would count it against the target. */
+export const isTokenOutage = (failure: Failure): boolean => causeOfStoredAttempt(failure) === 'token_outage';
 
 /** A run waits for its token endpoint as it does for an unreachable target. */
-export const classifyForRetry = (
-  failure: Pick<Attempt, 'isAway' | 'status' | 'error' | 'excerpt'>,
-): FailureKind | null => (isTokenOutage(failure) ? 'unreachable' : classifyTargetFailure(failure));
+export const classifyForRetry = (failure: Failure & Pick<Attempt, 'isAway' | 'status'>): FailureKind | null =>
+  isTokenOutage(failure) ? 'unreachable' : classifyTargetFailure(failure);

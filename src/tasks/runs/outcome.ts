@@ -8,6 +8,7 @@ import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { isTargetFailure } from '../retries/outage.ts';
 import { decideRetry, type OutcomeContext } from '../retries/retry-policy.ts';
+import { causeOfReportedError } from '../retries/token-outage.ts';
 import type { Task } from '../task.ts';
 import { RESPONSE_REJECTED_ERROR } from './attempt-errors.ts';
 import { decideDeferral } from './deferral.ts';
@@ -187,7 +188,8 @@ function toOutcomeEvent(
         return { type: 'ExecutionDoubted', ...attemptRef, error, ...targetFailure };
       const failure = { ...attemptRef, startedAtMs, endedAtMs, status: null, error, excerpt: detail, ...targetFailure };
       if (error === 'mail_rejected') return { type: 'ExecutionFailed', ...failure };
-      return decideRetry(task, execution, failure, context);
+      const cause = (context.level ?? 0) < FEATURE_LEVELS.attemptCauses ? undefined : causeOfReportedError(outcome);
+      return decideRetry(task, execution, { ...failure, ...(cause && { cause }) }, context);
     }
     default:
       return unreachable(outcome);

@@ -20,6 +20,7 @@ import type { TaskHealth } from '../../../tasks/health/health.ts';
 import type { JobState } from '../../../tasks/jobs/job-state.ts';
 import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
 import { maskUrl } from '../../../tasks/retries/outage.ts';
+import { causeOfStoredAttempt } from '../../../tasks/retries/token-outage.ts';
 import { describeHandlerError } from '../../../tasks/runs/attempt-errors.ts';
 import { getJobDeadlineMs } from '../../../tasks/runs/job.ts';
 import { classifyEndedRun } from '../../../tasks/runs/superseded-runs.ts';
@@ -262,6 +263,7 @@ function attemptJson(record: Attempt): Serializable<ExecutionJson['attempts'][nu
     ended_at: toTimestamp(record.endedAtMs),
     status: record.status,
     error: record.error,
+    cause: causeOfStoredAttempt(record),
     excerpt: record.excerpt,
     report: reportJson(record.word),
     waits: (record.waits ?? []).map(toWait),

@@ -6,6 +6,7 @@ import { FEATURE_LEVELS } from '../../log/entry-version.ts';
 import { recordKeyFailure } from '../../notifications/failing-keys.ts';
 import { extendFailureStreak } from '../../notifications/failure-streak.ts';
 import { recordBackfilledSpan, removeBackfill } from '../../occurrences/backfill.ts';
+import type { WithheldCause } from '../../runs/waits.ts';
 import type { AttemptLost, AttemptResult, AttemptWithheld, ExecutionSucceeded, WorkerField } from '../event.ts';
 import {
   claimAttempt,
@@ -69,12 +70,18 @@ export const attemptHandlers = {
 } satisfies Partial<Handlers>;
 
 function requeue(state: EntityStore, event: AttemptLost | AttemptWithheld, { atMs, version }: EventContext): void {
-  state.putExecution(requeueExecution(requireReportedRun(state, event, version), event, atMs, version));
+  const cause = event.type === 'AttemptWithheld' ? event.cause : undefined;
+  state.putExecution(requeueExecution(requireReportedRun(state, event, version, cause), event, atMs, version));
 }
 
 /** Returns the run of an attempt's result, with the waits that the sender has reported. */
-const requireReportedRun = (state: EntityStore, event: AttemptResult & WorkerField, version: number): Execution =>
-  recordWorker(recordWaits(requireRun(state, event.taskId, event.run), event, version), event, version);
+const requireReportedRun = (
+  state: EntityStore,
+  event: AttemptResult & WorkerField,
+  version: number,
+  cause?: WithheldCause,
+): Execution =>
+  recordWorker(recordWaits(requireRun(state, event.taskId, event.run), event, version, cause), event, version);
 
 /**
  * Records the time of the last success. Recurring callbacks pass it to the target, which can then process only newer
