@@ -245,6 +245,7 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
       [{ metrics: { prometheusRule: { enabled: true } } }, /would match no metrics/],
       [{ settings: { 'api-token': 'x' } }, /settings\.api-token is a credential/],
       [{ mail: { smtpUrl: MAIL.smtpUrl } }, /requires both mail\.smtpUrl and mail\.from/],
+      [{ mail: { ...MAIL, oauth: 'mail' } }, /mail\.oauth requires callbackCredentials/],
       [{ settings: { 'smtp-login': 'a:b' } }, /settings\.smtp-login is a credential/],
       [{ settings: { 'http-port': 80 } }, /settings\.http-port conflicts/],
     ] as const)

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
@@ -93,6 +94,51 @@ describe('mail from the installed package', { concurrency: true }, () => {
       assert.match(recovery.headers.Subject, new RegExp(`${name}.*recovered`));
     }
     assert.match((await relay.read(OPERATOR, new RegExp(down))).headers.Subject, /down/);
+  });
+
+  test('a relay that accepts only XOAUTH2 gets alerts, also after the token has expired', async (t) => {
+    const lifetimeSeconds = 8;
+    const issued: { token: string; response: string; expiresAtMs: number }[] = [];
+    let isRefusing = true;
+    const provider = createServer(async (request, reply) => {
+      const body = await text(request);
+      if (request.url === '/verify') {
+        const isValid = !isRefusing && issued.some((one) => one.response === body && Date.now() < one.expiresAtMs);
+        return reply.end(isValid ? '' : `${btoa(body).replace(/.{1,70}/g, '535-5.7.3 $&\r\n')}535 5.7.3 Refused`);
+      }
+      const token = randomBytes(1_500).toString('base64url');
+      const response = `user=xcron@example.com\x01auth=Bearer ${token}\x01\x01`;
+      issued.push({ token, response, expiresAtMs: Date.now() + lifetimeSeconds * 1_000 });
+      return reply.end(JSON.stringify({ access_token: token, expires_in: lifetimeSeconds }));
+    });
+    await once(provider.listen(0, '127.0.0.1'), 'listening');
+    t.after(() => provider.close());
+    const relay = await startRelay(t, createFolder(), `http://127.0.0.1:${portOf(provider)}`);
+    const volume = createFolder();
+    const { client, url, output } = await startNode(t, relay, { flags: ['--log-level', 'debug'] }, volume);
+    const readTrace = async () => (await fetch(`${url}/v1/debug/trace`)).text();
+    // The first request turns tracing on.
+    await readTrace();
+    const command = captureChildOutput(
+      spawn(process.execPath, [program, 'notification', 'test', '--url', 'mailto:ann@example.com'], {
+        env: { ...cleanEnvironment(), XCRON_SERVER: url },
+      }),
+    );
+    await command.ended;
+    assert.match(command.output(), /see --smtp-oauth.*535.*\(not shown\) Refused/);
+    const trace = await readTrace();
+    isRefusing = false;
+    await client.create(failingTask('Before', 'ann@example.com'));
+    await relay.read('ann@example.com', /Before/);
+    await waitFor(() => issued.every(({ expiresAtMs }) => expiresAtMs < Date.now()), output);
+    await client.create(failingTask('After', 'bob@example.com'));
+    await relay.read('bob@example.com', /After/);
+    const files = readdirSync(volume, { recursive: true, withFileTypes: true }).filter((file) => file.isFile());
+    const stored = files.map((file) => readFileSync(join(file.parentPath, file.name), 'latin1'));
+    const written = [output(), command.output(), trace, await readTrace(), ...stored].join();
+    for (const { token, response } of issued)
+      for (const fragment of `${token}${btoa(response).slice(48)}`.match(/.{20}/g) ?? [])
+        assert.ok(!written.includes(fragment));
   });
 
   test('a crontab line alerts its MAILTO, and otherwise the operator', async (t) => {

@@ -99,6 +99,8 @@ mail:
   allow: []
   # An existing Secret whose key smtp-login holds USER:PASSWORD. Restart the pods after you change it.
   existingSecret: ""
+  # Instead of a password: the NAME of an entry [oauth2.NAME] in callbackCredentials.
+  oauth: ""
 
 # The secrets that tasks use for signatures and headers. Each key of a Secret is one secret.
 callbackSecrets:

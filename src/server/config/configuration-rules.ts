@@ -17,21 +17,31 @@ const NOTIFICATION_URL_SETTINGS = ['onFailureUrl', 'onTargetUrl', 'onProblemUrl'
 
 /** Returns null if the node has no mail relay. */
 export function getMailSettings(values: SettingValues, warn: (message: string) => void): MailSettings | null {
-  const { smtpUrl, mailFrom: from, mailAllow: allow } = values;
+  const { smtpUrl, mailFrom: from, mailAllow: allow, smtpOauth: oauthName } = values;
   const relay = parseSmtpUrl(smtpUrl ?? '');
   if (relay === null || from === null) return null;
   const readLogin = createLoginReader(values, warn);
-  return { relay, readLogin, from, allow, ownUrls: NOTIFICATION_URL_SETTINGS.map((name) => values[name]) };
+  return { relay, readLogin, oauthName, from, allow, ownUrls: NOTIFICATION_URL_SETTINGS.map((name) => values[name]) };
 }
 
 function validateMailSettings(values: SettingValues): string[] {
-  const { smtpUrl, smtpLogin, mailAllow } = values;
+  const { smtpUrl, smtpLogin, smtpOauth, mailAllow } = values;
+  if (smtpUrl !== null && smtpOauth !== null) {
+    return [
+      smtpLogin !== null && 'smtp_oauth and smtp_login are different ways to log in; give only one of them',
+      parseSmtpUrl(smtpUrl)?.tls === 'off' &&
+        'the token of smtp_oauth is only sent over TLS: remove ?tls=off from --smtp-url',
+      values.callbackCredentials === null &&
+        `smtp_oauth needs a file with [oauth2.${smtpOauth}]: also give --callback-credentials`,
+    ].filter((problem) => problem !== false);
+  }
   if (smtpUrl !== null) {
     const exposesPassword = smtpLogin !== null && parseSmtpUrl(smtpUrl)?.tls === 'off';
     return exposesPassword ? ['smtp_login is only sent over TLS: remove the login, or ?tls=off from --smtp-url'] : [];
   }
   const dependents: SettingName[] = NOTIFICATION_URL_SETTINGS.filter((name) => isMailUrl(values[name] ?? ''));
   if (smtpLogin !== null) dependents.push('smtpLogin');
+  if (smtpOauth !== null) dependents.push('smtpOauth');
   if (mailAllow.length > 0) dependents.push('mailAllow');
   return dependents.map((name) => `${toTomlKey(name)} needs a mail relay: also give --smtp-url and --mail-from`);
 }

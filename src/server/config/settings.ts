@@ -466,6 +466,10 @@ export const SETTINGS = {
   smtpUrl: optional(smtpUrl, 'SMTP relay for notifications to mailto: URLs; set it on every node'),
   smtpLogin: secret(smtpLogin, 'user and password for the SMTP relay'),
   smtpLoginFile: file('file that holds the user and password for the SMTP relay'),
+  smtpOauth: optional(
+    stringType('NAME', 'the NAME of an entry [oauth2.NAME]', (input) => SECRET_NAME_REGEX.test(input)),
+    'OAuth client in --callback-credentials that logs in to the SMTP relay as --mail-from',
+  ),
   mailFrom: optional(mailAddress, 'sender address of notifications by mail'),
   mailAllow: setting(
     listOf(MAIL_ALLOW_MAX, mailRecipient),

@@ -36,7 +36,11 @@ const refuseText = (key: string): Result<never, string> =>
 const describeUnknownKey = (key: string, known: readonly string[]): string =>
   `unknown key${/^[A-Za-z_-]{1,24}$/.test(key) ? ` ${key}` : ''}${formatNameSuggestion(key, known)}`;
 
-export function parseCredentialsFile(path: string, text: string): Result<readonly CredentialEntry[], string> {
+export function parseCredentialsFile(
+  path: string,
+  text: string,
+  smtpOauth: string | null = null,
+): Result<readonly CredentialEntry[], string> {
   // An empty file usually means that the program that generates it failed.
   if (text.trim() === '') return refused(`${path} is empty; to have no credentials, leave a comment in it`);
   let sections: Table;
@@ -45,6 +49,8 @@ export function parseCredentialsFile(path: string, text: string): Result<readonl
   } catch (error) {
     return refused(`${path}${formatSyntaxError(error, text.split('\n'))}`);
   }
+  if (smtpOauth !== null && !(isTable(sections.oauth2) && Object.hasOwn(sections.oauth2, smtpOauth)))
+    return refused(`${path} has no [oauth2.${smtpOauth}], which --smtp-oauth names`);
   const entries: CredentialEntry[] = [];
   for (const [kind, section] of Object.entries(sections)) {
     if (kind !== 'oauth2' && kind !== 'certificate')
@@ -56,7 +62,7 @@ export function parseCredentialsFile(path: string, text: string): Result<readonl
         return refused(
           `${path}: the name in [${kind}.NAME] may have up to 100 letters, digits, dashes and underscores`,
         );
-      const entry = parseEntry(kind, name, table);
+      const entry = parseEntry(kind, name, table, kind === 'oauth2' && name === smtpOauth);
       if (!entry.ok) return refused(`${path}: [${kind}.${name}]: ${entry.error}`);
       entries.push(entry.value);
     }
@@ -64,10 +70,18 @@ export function parseCredentialsFile(path: string, text: string): Result<readonl
   return entries.length > ENTRIES_MAX ? refused(`${path} has more than ${ENTRIES_MAX} entries`) : ok(entries);
 }
 
-function parseEntry(kind: CredentialEntry['kind'], name: string, table: Table): Result<CredentialEntry, string> {
+function parseEntry(
+  kind: CredentialEntry['kind'],
+  name: string,
+  table: Table,
+  isForMail: boolean,
+): Result<CredentialEntry, string> {
   const unknown = Object.keys(table).find((key) => !KEYS[kind].includes(key));
   if (unknown !== undefined)
     return refused(`${describeUnknownKey(unknown, KEYS[kind])}; allowed: ${KEYS[kind].join(', ')}`);
+  if (isForMail && (table.origins !== undefined || table.namespaces !== undefined))
+    return refused('the entry of --smtp-oauth serves no task: remove origins and namespaces');
+  if (isForMail) return parseOAuthClient({ name, origins: [], namespaces: null }, table);
   const origins = parseOrigins(table.origins);
   if (!origins.ok) return origins;
   const { namespaces = null, cert_file: certFile, key_file: keyFile } = table;
@@ -83,7 +97,8 @@ function parseEntry(kind: CredentialEntry['kind'], name: string, table: Table): 
 }
 
 function parseOrigins(value: unknown): Result<readonly string[], string> {
-  if (!isList(value)) return refused('origins must be a list such as ["https://api.example"]');
+  if (!isList(value))
+    return refused('origins must be a list such as ["https://api.example"], except in the entry of --smtp-oauth');
   const origins = new Set<string>();
   for (const [index, text] of value.entries()) {
     const url = parseCallbackUrl(text);

@@ -26,12 +26,21 @@ export class CredentialsWatcher implements CredentialStore {
 
   /** The value is undefined if no file is configured. */
   static async open(
-    { callbackCredentials, secretsDir }: Pick<SettingValues, 'callbackCredentials' | 'secretsDir'>,
+    {
+      callbackCredentials,
+      secretsDir,
+      smtpOauth,
+    }: Pick<SettingValues, 'callbackCredentials' | 'secretsDir' | 'smtpOauth'>,
     environment: CredentialSource['environment'],
   ): Promise<Result<CredentialsWatcher | undefined, string>> {
     if (callbackCredentials === null) return ok(undefined);
     const path = resolve(callbackCredentials);
-    const watcher = new CredentialsWatcher({ path, secretsDir: secretsDir && resolve(secretsDir), environment });
+    const watcher = new CredentialsWatcher({
+      path,
+      secretsDir: secretsDir && resolve(secretsDir),
+      smtpOauth,
+      environment,
+    });
     const loaded = await watcher.#load();
     if (!loaded.ok) return refused(`the callback credentials cannot be used: ${loaded.error}`);
     watcher.current = loaded.value;

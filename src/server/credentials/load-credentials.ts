@@ -25,6 +25,8 @@ import { listSecretFiles } from './secret-files.ts';
 export interface CredentialSource {
   readonly path: string;
   readonly secretsDir: string | null;
+  /** The OAuth client for mail, which must exist. */
+  readonly smtpOauth: string | null;
   /** The variables that provide task secrets, and may override the trusted CAs of the process. */
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
@@ -54,7 +56,7 @@ export async function loadCredentials(
     return problem === null ? ok(file) : refused(`${label} ${problem}`);
   };
   const found = resolveFile(path, path);
-  const entries = found.ok ? parseCredentialsFile(path, readSmallTextFile(path) ?? '') : found;
+  const entries = found.ok ? parseCredentialsFile(path, readSmallTextFile(path) ?? '', source.smtpOauth) : found;
   if (!entries.ok) return entries;
 
   const oauth2 = new Map<string, OAuthClient>();

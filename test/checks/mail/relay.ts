@@ -30,21 +30,27 @@ export interface Relay {
 const PYTHON = '/usr/bin/python3';
 const SENDER = 'xcron@example.com';
 
-export async function startRelay(t: TestContext, folder: string): Promise<Relay> {
+/** With `providerUrl`, the relay accepts only XOAUTH2. The provider serves `/token` and `/verify`. */
+export async function startRelay(t: TestContext, folder: string, providerUrl?: string): Promise<Relay> {
   const write = (name: string, content: string): string => {
     writeFileSync(join(folder, name), content, { mode: 0o600 });
     return join(folder, name);
   };
   const port = await reservePort();
-  const login = `${SENDER}:p@ss:%20${randomUUID()}`;
+  const login = providerUrl ? `${providerUrl}/verify` : `${SENDER}:p@ss:%20${randomUUID()}`;
   const authority = createAuthority('mail');
   const { key, cert } = authority.issue('localhost');
   const args = ['-u', join(import.meta.dirname, 'relay.py'), `${port}`, write('relay.pem', `${key}\n${cert}`), login];
   let child: ReturnType<typeof captureChildOutput>;
   const listMails = (): readonly Mail[] => (child.output().match(/^\{.*\n/gm) ?? []).map((line) => JSON.parse(line));
+  const entry = `[oauth2.mail]\ntoken_url = "${providerUrl}/token"\nclient_id = "xcron"\nclient_secret_file = "secret"`;
+  if (providerUrl) write('secret', randomUUID());
+  const loginFlags = providerUrl
+    ? ['--smtp-oauth', 'mail', '--callback-credentials', write('credentials.toml', entry)]
+    : ['--smtp-login-file', write('login', `${login}\n`)];
   const relay: Relay = {
     flags: [
-      ...['--smtp-url', `smtp://localhost:${port}`, '--smtp-login-file', write('login', `${login}\n`)],
+      ...['--smtp-url', `smtp://localhost:${port}`, ...loginFlags],
       ...['--mail-from', SENDER, '--mail-allow', 'example.com'],
     ],
     environment: { NODE_EXTRA_CA_CERTS: write('ca.pem', authority.cert) },

@@ -4,8 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
+import { checkCredentialScope } from '../../../src/node/delivery/http/credentials/credential-scope.ts';
 import { formatConfiguration, loadConfiguration, type NodeFlags } from '../../../src/server/config/configuration.ts';
 import { getMailSettings } from '../../../src/server/config/configuration-rules.ts';
+import { CredentialsWatcher } from '../../../src/server/credentials/credentials-watcher.ts';
+import { formatSecretReference } from '../../../src/tasks/callbacks/redact-secrets.ts';
 
 const RELAY = { smtpUrl: 'smtp://mail.example.com', mailFrom: 'xcron@example.com', smtpLoginFile: 'login' };
 
@@ -51,6 +54,35 @@ test('refuses mail settings that are incomplete or unsafe', () => {
   assertRefused(load({ ...RELAY, mailAllow: '*.example.com' }), /^mail_allow/);
   assertRefused(load({ ...RELAY, heartbeatUrl: 'mailto:ops@example.com' }), /^heartbeat_url/);
   assertRefused(load({ ...RELAY, onFailureUrl: 'mailto:root' }), /address 1 is invalid/);
+});
+
+test('OAuth needs a relay with TLS and a credentials file, and excludes the login', () => {
+  const oauth = { ...RELAY, smtpLoginFile: undefined, smtpOauth: 'mail', callbackCredentials: 'toml' };
+  assert.ok(load(oauth).ok);
+  assertRefused(load({ ...oauth, ...RELAY }), /only one of them/);
+  assertRefused(load({ ...oauth, smtpUrl: 'smtp://localhost?tls=off' }), /only sent over TLS/);
+  assertRefused(load({ ...oauth, callbackCredentials: undefined }), /--callback-credentials/);
+  assertRefused(load({ smtpOauth: 'mail' }), /smtp_oauth needs a mail relay/);
+});
+
+test('the OAuth client for mail must exist, and serves no task', async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), 'xcron-login-'));
+  t.after(() => removeOwn(folder));
+  const callbackCredentials = join(folder, 'toml');
+  writeFileSync(join(folder, 'secret'), 'hunter2');
+  const open = (smtpOauth: string | null, line = '') => {
+    const keys = 'token_url = "https://login.example"\nclient_id = "a"\nclient_secret_file = "secret"';
+    writeFileSync(callbackCredentials, `[oauth2.mail]\n${keys}\n${line}`);
+    return CredentialsWatcher.open({ callbackCredentials, secretsDir: null, smtpOauth }, {});
+  };
+  assert.match(JSON.stringify(await open('other')), /has no \[oauth2\.other]/);
+  assert.match(JSON.stringify(await open(null)), /origins must be a list/);
+  for (const line of ['origins = ["https://a.example"]', 'namespaces = ["a"]'])
+    assert.match(JSON.stringify(await open('mail', line)), /oauth2\.mail.*serves no task/);
+  const opened = await open('mail');
+  assert.ok(opened.ok && opened.value);
+  const use = { origin: 'https://a.example', headers: { a: formatSecretReference('mail') }, namespace: undefined };
+  assert.match(JSON.stringify(checkCredentialScope(opened.value.current, use)), /reserved for --smtp-oauth/);
 });
 
 test('reloads the login file, and keeps the last valid login', (t) => {

@@ -28,7 +28,10 @@ export function createCredentialFiles(t: TestContext, toml: string) {
   write({ toml, ca: AUTHORITY.cert, secret: 'hunter2\r\n', ...AUTHORITY.issue('first') });
   const environment = { SSL_CERT_FILE: pathOf('ca'), XCRON_SECRET_TAKEN: 'value' };
   const open = (name = 'toml') =>
-    CredentialsWatcher.open({ callbackCredentials: pathOf(name), secretsDir: pathOf('secrets') }, environment);
+    CredentialsWatcher.open(
+      { callbackCredentials: pathOf(name), secretsDir: pathOf('secrets'), smtpOauth: null },
+      environment,
+    );
   const watch = async (name?: string) => {
     const opened = await open(name);
     const credentials = (opened.ok ? opened.value : assert.fail(opened.error)) ?? assert.fail();

@@ -92,6 +92,9 @@
 {{- with .allow }}
 - { name: XCRON_MAIL_ALLOW, value: {{ join "," . | quote }} }
 {{- end }}
+{{- with .oauth }}
+- { name: XCRON_SMTP_OAUTH, value: {{ quote . }} }
+{{- end }}
 {{- with .existingSecret }}
 - name: XCRON_SMTP_LOGIN
   valueFrom: { secretKeyRef: { name: {{ quote . }}, key: smtp-login } }

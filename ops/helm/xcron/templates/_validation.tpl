@@ -28,8 +28,11 @@
   {{- fail "backup.s3 has no url, so no backup would reach the bucket: set backup.s3.url" }}
 {{- end }}
 {{- with .Values.mail }}
-  {{- if and (or .smtpUrl .from .allow .existingSecret) (not (and .smtpUrl .from)) }}
+  {{- if and (or .smtpUrl .from .allow .existingSecret .oauth) (not (and .smtpUrl .from)) }}
     {{- fail "mail requires both mail.smtpUrl and mail.from" }}
+  {{- end }}
+  {{- if and .oauth (or .existingSecret (not $.Values.callbackCredentials.existingSecret)) }}
+    {{- fail "mail.oauth requires callbackCredentials.existingSecret, and excludes mail.existingSecret" }}
   {{- end }}
 {{- end }}
 {{- if and .Values.metrics.prometheusRule.enabled (not .Values.metrics.podMonitor.enabled) (not .Values.metrics.job) }}
@@ -55,7 +58,7 @@
   {{- if regexMatch "^(api-token|metrics-token|cluster-secret|callback-proxy-login$|smtp-login$|secret-|nats-(password|token|seed|creds))" $setting }}
     {{- fail (printf "settings.%s is a credential: use existingSecret, callbackSecrets or extraEnv" $setting) }}
   {{- end }}
-  {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|callback-credentials|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|smtp-url|mail-(from|allow)|nats-(url|user|tls-first|.*-file))$" $setting }}
+  {{- if regexMatch "^(node-id|peers|join|role|data-dir|secrets-dir|callback-credentials|stop-timeout|http-(host|port|url|base-path)|tls-.*|backup-.*|smtp-(url|oauth)|mail-(from|allow)|nats-(url|user|tls-first|.*-file))$" $setting }}
     {{- fail (printf "settings.%s conflicts with the pods that the chart defines: see values.yaml for the supported values" $setting) }}
   {{- end }}
 {{- end }}

@@ -3,7 +3,7 @@ import type { SecureContext } from 'node:tls';
 /** The entries of `--callback-credentials`. Each serves only its origins and namespaces, and is never stored (I11). */
 export interface CredentialScope {
   readonly name: string;
-  /** In the form of `URL.origin`. */
+  /** In the form of `URL.origin`. Empty for the client of `--smtp-oauth`, which serves no task. */
   readonly origins: readonly string[];
   /** Null if all tasks may use the credential. */
   readonly namespaces: readonly string[] | null;

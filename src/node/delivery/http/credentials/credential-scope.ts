@@ -41,6 +41,7 @@ export function checkCredentialScope(
   if (client === undefined) return ok(null);
   const refuse = (message: string): Result<never, ScopeError> => refused({ field: 'headers', message });
   const subject = `the OAuth token "${client.name}"`;
+  if (client.origins.length === 0) return refuse(`${subject} is reserved for --smtp-oauth`);
   if (!servesNamespace(client, namespace)) return refuse(describeNamespaceError(subject, namespace));
   if (!client.origins.includes(origin))
     return refuse(`${subject} may not be sent to ${origin}: see "origins" in callback_credentials`);

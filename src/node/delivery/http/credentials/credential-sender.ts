@@ -1,5 +1,6 @@
 import { invariant } from '../../../../lib/base/invariant.ts';
 import { ok } from '../../../../lib/base/result.ts';
+import { isMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
 import type { AttemptCause } from '../../../../tasks/execution.ts';
 import { maskUrl } from '../../../../tasks/retries/outage.ts';
 import { TOKEN_OUTAGE_PREFIX } from '../../../../tasks/retries/token-outage.ts';
@@ -16,6 +17,8 @@ import { requestToken } from './token-request.ts';
 
 /** How often an attempt starts over because its token has expired while it was queued or connecting. */
 const RESTARTS_MAX = 2;
+/** A relay also replies 535 if the client lacks access to the mailbox, and then rejects every new token. */
+const MAIL_TOKEN_REPLACEABLE_AFTER_MS = 60_000;
 
 interface PendingAttempt {
   readonly request: OutgoingRequest;
@@ -56,7 +59,7 @@ export function wrapSender(
   sender: Sender,
   tokenSender: Sender,
   credentials: CredentialStore,
-  options: Pick<SenderOptions, 'clock' | 'broken'>,
+  options: Pick<SenderOptions, 'clock' | 'broken' | 'mail'>,
 ): Sender {
   const { clock } = options;
   const tokens: TokenCache = new TokenCache(clock, (client) =>
@@ -71,6 +74,8 @@ export function wrapSender(
     const parsed = parseUrl(url);
     // The sender reports an invalid URL.
     if (!parsed.ok) return ok(null);
+    if (parsed.value.kind === 'mail' && options.mail?.oauthName)
+      return ok(credentials.current.oauth2.get(options.mail.oauthName) ?? null);
     return checkCredentialScope(credentials.current, { origin: parsed.value.origin, headers, namespace });
   }
 
@@ -81,7 +86,9 @@ export function wrapSender(
 
   function fail(attempt: PendingAttempt, error: CallbackErrorCode, detail: string, cause?: AttemptCause): void {
     const times = { startedAtMs: clock.nowMs(), endedAtMs: clock.nowMs() };
-    queueMicrotask(() => settle(attempt, { kind: 'error', error, detail, ...(cause && { cause }), sent: false, ...times }));
+    queueMicrotask(() =>
+      settle(attempt, { kind: 'error', error, detail, ...(cause && { cause }), sent: false, ...times }),
+    );
   }
 
   function start(attempt: PendingAttempt): void {
@@ -92,7 +99,7 @@ export function wrapSender(
   }
 
   function isSuitable(token: AccessToken, request: OutgoingRequest): boolean {
-    if (token.isRejected && isRejectionFinal(request)) return false;
+    if (token.isRejected && (isRejectionFinal(request) || isMailUrl(request.url))) return false;
     // Another node may have got the 401, and this node's token may have been revoked at the same time.
     const rejectedAtMs = request.retryState?.tokenRejectedAtMs ?? Number.NEGATIVE_INFINITY;
     return clock.monotonicMs() - token.receivedAtMs <= clock.nowMs() - rejectedAtMs;
@@ -144,11 +151,22 @@ export function wrapSender(
       isStale ||= grant?.token.isRejected === true && !acceptsRejected;
       return !isStale && attempt.mayStillSend();
     };
+    let hasExpiredBeforeLogin = false;
+    const onTokenRejected = (): void => {
+      if (grant === null) return;
+      hasExpiredBeforeLogin = !tokens.isUsable(grant.token);
+      tokens.replace(grant.client, grant.token, MAIL_TOKEN_REPLACEABLE_AFTER_MS);
+    };
     const onOutcome = (outcome: CallbackOutcome): void => {
-      if (isStale && outcome.kind === 'withheld') restart(attempt);
+      if (hasExpiredBeforeLogin || (isStale && outcome.kind === 'withheld')) restart(attempt);
       else settle(attempt, grant === null ? outcome : handleResponse(request, outcome, grant));
     };
-    sender.send(readToken === null ? request : { ...request, readToken }, mayBeWritten, onOutcome, attempt.waited);
+    sender.send(
+      readToken === null ? request : { ...request, readToken, onTokenRejected },
+      mayBeWritten,
+      onOutcome,
+      attempt.waited,
+    );
   }
 
   function restart(attempt: PendingAttempt): void {

@@ -90,8 +90,8 @@ export class TokenCache {
   }
 
   /** Replaces a token that a target has rejected. Returns false if it is too new for that to help. */
-  replace(client: OAuthClient, token: AccessToken): boolean {
-    if (this.#clock.monotonicMs() - token.knownSinceMs <= REPLACEABLE_AFTER_MS) return false;
+  replace(client: OAuthClient, token: AccessToken, ageMsMin = REPLACEABLE_AFTER_MS): boolean {
+    if (this.#clock.monotonicMs() - token.knownSinceMs <= ageMsMin) return false;
     token.isRejected = true;
     if (this.#tokens.get(client) === token) void this.renew(client);
     return true;

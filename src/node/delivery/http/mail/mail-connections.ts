@@ -18,7 +18,13 @@ import {
   createGuardedConnector,
   toConnectorTarget,
 } from '../connections/guarded-connector.ts';
-import { type MailSettings, NO_RELAY_MESSAGE, type SmtpRelay, validateRecipients } from './mail-settings.ts';
+import {
+  type MailSettings,
+  type MailTokenHooks,
+  NO_RELAY_MESSAGE,
+  type SmtpRelay,
+  validateRecipients,
+} from './mail-settings.ts';
 import type { Mail } from './smtp-client.ts';
 
 /**
@@ -26,7 +32,7 @@ import type { Mail } from './smtp-client.ts';
  * cancellation and the send lease apply as for a callback.
  */
 interface MailConnections {
-  acquire(request: CallbackRequest): Connection;
+  acquire(request: CallbackRequest & MailTokenHooks): Connection;
   release(connection: Connection): void;
   drop(connection: Connection): void;
   /** Tests whether the relay accepts a session. A busy relay or a proxy would accept a mere TCP connection. */
@@ -80,7 +86,7 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
 
   async function deliver(
     connection: Connection,
-    request: CallbackRequest,
+    request: CallbackRequest & MailTokenHooks,
     signal: AbortSignal,
     maySend: () => boolean,
   ): Promise<Result<string, Error>> {
@@ -104,6 +110,8 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
       secureContext,
       to: pendingRecipients.get(id) ?? to,
       message,
+      tokens: request.readToken?.().values ?? [],
+      onTokenRejected: () => request.onTokenRejected?.(),
       maySend,
       onStage(stage) {
         connection.relayStage = stage;
@@ -128,7 +136,7 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
     return false;
   }
 
-  function acquire(request: CallbackRequest): Connection {
+  function acquire(request: CallbackRequest & MailTokenHooks): Connection {
     const closer = new AbortController();
     // An attempt uses no other member of the controller.
     const controller = { abort: (reason: Error) => closer.abort(reason) } as Dispatcher.DispatchController;

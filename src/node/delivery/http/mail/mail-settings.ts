@@ -13,11 +13,20 @@ export interface MailSettings {
   readonly relay: SmtpRelay;
   /** Returns the current `USER:PASSWORD`. */
   readonly readLogin: () => string | null;
+  /** The OAuth client whose token replaces the login. */
+  readonly oauthName?: string | null;
   readonly from: string;
   /** The domains and addresses that tasks may name. */
   readonly allow: readonly string[];
   /** The node's own notification URLs, to which `allow` does not apply. */
   readonly ownUrls: readonly (string | null)[];
+}
+
+/** Set for a mail if the relay needs an access token. */
+export interface MailTokenHooks {
+  /** The first value is the token to send. The others are only redacted. */
+  readonly readToken?: () => { readonly values: readonly string[] };
+  readonly onTokenRejected?: () => void;
 }
 
 /** The extra time for the reply to a complete message, whose retry could be a duplicate (RFC 5321 §4.5.3.2.6). */

@@ -9,6 +9,7 @@ import { toSingleLine } from '../../../../lib/text/untrusted-text.ts';
 import { ConnectFailure, MailFailure } from '../callback-error.ts';
 import { describeUntrustedCertificate, NO_TLS, NOT_TRUSTED } from '../connections/guarded-connector.ts';
 import { CONFIRMATION_TIMEOUT_MS, getMailDomain, type MailSettings } from './mail-settings.ts';
+import { logInWithToken, redactTokens } from './xoauth2.ts';
 
 /** The only file that imports nodemailer. It is loaded with the first mail. */
 
@@ -45,6 +46,9 @@ interface RelayConnection {
 interface SmtpTransaction extends RelayConnection {
   readonly to: readonly string[];
   readonly message: Buffer;
+  /** The access token and its predecessors. Empty without OAuth. */
+  readonly tokens: readonly string[];
+  readonly onTokenRejected: () => void;
   /** Called after the login. If it returns false, nothing is sent. */
   readonly maySend: () => boolean;
   readonly onStage: (stage: 'greeted' | 'message_sent') => void;
@@ -66,7 +70,10 @@ interface SmtpError extends Error {
 /** A line of a reply has at most 512 bytes (RFC 5321 §4.5.3.1.5). */
 const REPLY_BYTES_MAX = 32 * 512;
 
-function createSession({ socket, settings: { relay, from }, secureContext }: RelayConnection): SMTPConnection {
+function createSession(
+  { socket, settings: { relay, from }, secureContext }: RelayConnection,
+  token?: string,
+): SMTPConnection {
   const smtp = new SMTPConnection({
     connection: socket,
     // nodemailer's `_getHostname` replaces a name without a dot by [127.0.0.1], which some relays refuse.
@@ -82,6 +89,7 @@ function createSession({ socket, settings: { relay, from }, secureContext }: Rel
     // The attempt's own deadline comes first.
     socketTimeout: 2 * CONFIRMATION_TIMEOUT_MS,
     maxResponseSize: REPLY_BYTES_MAX,
+    customAuth: token === undefined ? {} : { TOKEN: (session) => logInWithToken(session, from, token) },
   });
   // Stops nodemailer's timers, after its own listeners have reported the cause.
   socket.once('close', () => setImmediate(() => smtp.close()));
@@ -103,17 +111,18 @@ export function probeRelay(connection: RelayConnection): Promise<boolean> {
 
 /** Sends one message. Resolves to the relay's reply if it has accepted the message for every recipient. */
 export function sendMessage(transaction: SmtpTransaction): Promise<Result<string, Error>> {
-  const { settings, to, message, maySend, onStage, onAccepted } = transaction;
+  const { settings, to, message, tokens, maySend, onStage, onAccepted, onTokenRejected } = transaction;
   const { from } = settings;
   const login = settings.readLogin();
+  const [token] = tokens;
+  const loginFlag = token !== undefined ? '--smtp-oauth' : login !== null ? '--smtp-login-file' : null;
+  const sanitize = (reply: string): string =>
+    sanitizeReply(token === undefined ? reply : redactTokens(reply, tokens), login);
   let isGreeted = false;
   const { promise, resolve } = Promise.withResolvers<Result<string, Error>>();
-  const smtp = createSession(transaction);
+  const smtp = createSession(transaction, token);
   const fail = (errors: readonly SmtpError[], prefix = ''): void => {
-    const detail = sanitizeReply(
-      prefix + errors.map((error) => describeError(error, login !== null)).join('; '),
-      login,
-    );
+    const detail = sanitize(prefix + errors.map((error) => describeError(error, loginFlag)).join('; '));
     if (!isGreeted && errors.some(isUnavailable))
       resolve(refused(new ConnectFailure('connect_failed', `the relay of --smtp-url: ${detail}`)));
     else resolve(refused(new MailFailure(errors.every(isPermanent) ? 'mail_rejected' : 'mail_deferred', detail)));
@@ -127,9 +136,14 @@ export function sendMessage(transaction: SmtpTransaction): Promise<Result<string
       if (error) fail(error.rejectedErrors?.length ? error.rejectedErrors : [error]);
       // nodemailer reports success if any recipient was accepted.
       else if (info?.rejectedErrors?.length) fail(info.rejectedErrors, 'the other recipients got the mail, but not ');
-      else resolve(ok(sanitizeReply(info?.response ?? '', login)));
+      else resolve(ok(sanitize(info?.response ?? '')));
       smtp.quit();
     });
+  };
+  const onLogin = (error?: SmtpError | null): void => {
+    if (error?.responseCode === CREDENTIALS_INVALID) onTokenRejected();
+    if (error) fail([error]);
+    else send();
   };
   smtp.on('error', (error) => fail([error]));
   // After a 421, nodemailer emits `end` just before it reports the reply.
@@ -138,8 +152,10 @@ export function sendMessage(transaction: SmtpTransaction): Promise<Result<string
     if (error) return fail([error]);
     isGreeted = true;
     onStage('greeted');
-    if (login === null) send();
-    else smtp.login(splitLogin(login), (loginError) => (loginError ? fail([loginError]) : send()));
+    // If the custom method were named XOAUTH2, nodemailer's `login` would prefer another that the relay offers.
+    if (token !== undefined) smtp.login({ method: 'TOKEN' }, onLogin);
+    else if (login === null) send();
+    else smtp.login(splitLogin(login), onLogin);
   });
   return promise;
 }
@@ -160,21 +176,22 @@ function isUnavailable({ command, originalCode, responseCode }: SmtpError): bool
 
 /** RFC 4954 §6. RFC 3207 §4 uses the same reply to demand STARTTLS. */
 const LOGIN_REQUIRED = 530;
+const CREDENTIALS_INVALID = 535;
 
 /** A 5xx reply is permanent (RFC 5321 §4.2.1). TLS and the login are retried, because the operator can repair them. */
 const isPermanent = ({ code, command, responseCode = 0 }: SmtpError): boolean =>
   responseCode >= 500 && responseCode !== LOGIN_REQUIRED && code !== 'EAUTH' && code !== 'ETLS' && command !== 'EHLO';
 
 /** The remedy comes before the reply, which may be truncated. */
-function describeError(error: SmtpError, hasLogin: boolean): string {
+function describeError(error: SmtpError, loginFlag: string | null): string {
   const { code, originalCode = '', command, message, recipient, response } = error;
-  if (code === 'EAUTH') return `the login failed (see --smtp-login-file): ${response ?? message}`;
+  if (code === 'EAUTH') return `the login failed (see ${loginFlag}): ${response ?? message}`;
   if (response?.startsWith(`${LOGIN_REQUIRED}`))
-    return `the relay requires TLS or a login (see --smtp-url and --smtp-login-file): ${response}`;
+    return `the relay requires TLS or a login (see --smtp-url and ${loginFlag ?? '--smtp-login-file'}): ${response}`;
   if (command === 'STARTTLS' && response !== undefined)
     return `the relay refused STARTTLS (for a local relay without a login, add ?tls=off to --smtp-url): ${response}`;
   if (NO_TLS.test(originalCode)) return 'the relay does not start with TLS on this port: use smtp:// in --smtp-url';
-  const refusal = `the certificate was refused${hasLogin ? '' : ' (for a local relay, use smtp://HOST:25?tls=off)'}`;
+  const refusal = `the certificate was refused${loginFlag !== null ? '' : ' (for a local relay, use smtp://HOST:25?tls=off)'}`;
   if (NOT_TRUSTED.test(originalCode)) return `${refusal}: ${describeUntrustedCertificate(message)}`;
   if (originalCode === 'ERR_TLS_CERT_ALTNAME_INVALID')
     return `${refusal}: it does not match the host, so use one of its names in --smtp-url: ${message.replace(/^.*?: /, '')}`;
