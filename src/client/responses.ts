@@ -337,6 +337,8 @@ export interface Attempt {
   readonly status: number | null;
   /** The error, if no response was received. */
   readonly error: string | null;
+  /** Set if the OAuth token endpoint was down or overloaded. */
+  readonly cause?: 'token_outage';
   /**
    * The first 200 bytes of a successful response, 1,024 from both ends of another, or the message of the final report
    * from the target.
@@ -780,6 +782,10 @@ export interface Preview {
   }[];
   /** A human-readable description of the schedule. */
   readonly text: string;
+  /** The kind of schedule. Nodes before 0.8.0 omit it. */
+  readonly kind?: 'once' | 'recurring';
+  /** The time zone of the schedule, or else the default. Nodes before 0.8.0 omit it. */
+  readonly timezone?: string;
   /** A note that applies to all of these times, or the reason why there are none. */
   readonly note?: string;
 }
@@ -801,6 +807,8 @@ export interface ItemError {
   readonly status: number;
   /** A stable, machine-readable error code. */
   readonly code: string;
+  /** Refines `code`: `schedule_ended` for a valid schedule with no runs left. Nodes before 0.8.0 omit it. */
+  readonly reason?: string;
   /** A human-readable explanation of the error. */
   readonly detail: string;
   readonly errors: readonly {
