@@ -13,6 +13,7 @@ import { checkKilledConversion } from './released/killed-conversion.ts';
 import { checkLargeResults, WHOLE_RUNS_RELEASE } from './released/large-results.ts';
 import { checkMaskedAlerts, UNMARKED_NOTIFICATIONS_RELEASE } from './released/masked-alerts.ts';
 import { describeWithReleases, testRollingUpgrade } from './released/release-suite.ts';
+import { checkUpgradeInTokenOutage, UNTYPED_CAUSES_RELEASE } from './released/token-outage.ts';
 
 describeWithReleases('compatibility with released versions', (workspace) => {
   const { createDirectory, checkoutOf, upgradeFrom } = workspace;
@@ -48,6 +49,9 @@ describeWithReleases('compatibility with released versions', (workspace) => {
 
   test(`a viewer cannot read the node's alert URL at any stage of an upgrade from ${UNMARKED_NOTIFICATIONS_RELEASE}`, (t) =>
     checkMaskedAlerts(t, upgradeFrom(UNMARKED_NOTIFICATIONS_RELEASE)));
+
+  test(`an upgrade from ${UNTYPED_CAUSES_RELEASE} during a token outage loses no run and no waiting alert`, (t) =>
+    checkUpgradeInTokenOutage(t, upgradeFrom(UNTYPED_CAUSES_RELEASE)));
 
   for (const previous of RELEASED_VERSIONS.slice(-1)) testRollingUpgrade(workspace, previous);
 });
