@@ -203,7 +203,7 @@ async function checkCredentials(
   const certificates = [...new Set(opened.value.current.certificates.values())];
   return [
     ...[...opened.value.current.oauth2.values(), ...certificates].map(({ name, origins, namespaces }) => {
-      if (origins.length === 0) return checkResult('credentials', 'ok', `${name} serves the relay of --smtp-url`);
+      if (origins.length === 0) return checkResult('credentials', 'ok', `${name} is reserved for --smtp-oauth`);
       const tasks = namespaces === null ? 'all tasks' : `the tasks in ${namespaces.join(', ')}`;
       return checkResult('credentials', 'ok', `${name} serves ${origins.join(', ')} for ${tasks}`);
     }),

@@ -79,9 +79,13 @@ function parseEntry(
   const unknown = Object.keys(table).find((key) => !KEYS[kind].includes(key));
   if (unknown !== undefined)
     return refused(`${describeUnknownKey(unknown, KEYS[kind])}; allowed: ${KEYS[kind].join(', ')}`);
-  if (isForMail && (table.origins !== undefined || table.namespaces !== undefined))
-    return refused('the entry of --smtp-oauth serves no task: remove origins and namespaces');
-  if (isForMail) return parseOAuthClient({ name, origins: [], namespaces: null }, table);
+  // An empty list is valid without --smtp-oauth too, so that nodes that share the file can get the setting one by one.
+  const isUnscoped = Array.isArray(table.origins)
+    ? table.origins.length === 0
+    : isForMail && table.origins === undefined;
+  if (kind === 'oauth2' && isUnscoped && table.namespaces === undefined)
+    return parseOAuthClient({ name, origins: [], namespaces: null }, table);
+  if (isForMail) return refused('the entry of --smtp-oauth serves no task: write origins = [], and no namespaces');
   const origins = parseOrigins(table.origins);
   if (!origins.ok) return origins;
   const { namespaces = null, cert_file: certFile, key_file: keyFile } = table;
@@ -98,7 +102,7 @@ function parseEntry(
 
 function parseOrigins(value: unknown): Result<readonly string[], string> {
   if (!isList(value))
-    return refused('origins must be a list such as ["https://api.example"], except in the entry of --smtp-oauth');
+    return refused('origins must be a list such as ["https://api.example"], or [] in the entry for --smtp-oauth');
   const origins = new Set<string>();
   for (const [index, text] of value.entries()) {
     const url = parseCallbackUrl(text);

@@ -77,6 +77,7 @@ test('the OAuth client for mail must exist, and serves no task', async (t) => {
   };
   assert.match(JSON.stringify(await open('other')), /has no \[oauth2\.other]/);
   assert.match(JSON.stringify(await open(null)), /origins must be a list/);
+  for (const name of [null, 'mail']) assert.ok((await open(name, 'origins = []')).ok, 'it can precede the setting');
   for (const line of ['origins = ["https://a.example"]', 'namespaces = ["a"]'])
     assert.match(JSON.stringify(await open('mail', line)), /oauth2\.mail.*serves no task/);
   const opened = await open('mail');

@@ -6,7 +6,8 @@ interface AuthSession {
 
 /**
  * Logs in with an access token, or throws. nodemailer's own XOAUTH2 puts the token into the AUTH command, which RFC 4954
- * §4 forbids beyond 512 bytes, and also sends it to a relay that does not offer the mechanism.
+ * §4 forbids beyond 512 bytes, and also sends it to a relay that does not offer the mechanism. The exchange follows
+ * Microsoft's "Authenticate an IMAP, POP or SMTP connection using OAuth", section "SMTP Protocol Exchange".
  */
 export async function logInWithToken(session: AuthSession, mailbox: string, token: string): Promise<void> {
   if (!session.authMethods.includes('XOAUTH2'))
