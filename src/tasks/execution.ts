@@ -32,7 +32,7 @@ export interface JobProgress {
  */
 export type DeferralReason = 'rejected' | 'snoozed' | 'interrupted';
 
-/** Why an attempt failed, where its error code does not tell: the token endpoint was down or overloaded. */
+/** Why an attempt failed, where its error code is ambiguous: the token endpoint was down or overloaded. */
 export type AttemptCause = 'token_outage';
 
 /** The error that a worker's handler threw. Its message is the excerpt of the attempt. Since entry version 11. */

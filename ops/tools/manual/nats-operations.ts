@@ -9,7 +9,7 @@ import { NATS_EXAMPLES, type NatsExample } from './nats-examples.ts';
 export function renderNatsSubjects(): string {
   const formOf = (subject: string): string => inlineCode(subject.replace('.read.', '.ACCESS.'));
   return markdownTable(
-    ['subject', 'answered by'],
+    ['subject', 'handled by'],
     [
       [formOf(anyNodeSubject('CLUSTER', { access: 'read', name: 'OPERATION' })), 'Any one node.'],
       [formOf(singleNodeSubject('CLUSTER', 'read', 'NODE', 'OPERATION')), 'That node.'],
