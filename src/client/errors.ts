@@ -18,6 +18,8 @@ export interface Problem {
 
 export const isGatewayStatus = (status: number): boolean => status >= 502 && status <= 504;
 
+export const NOT_A_NODE = 'the server at the configured URL is not an xcron node';
+
 /** Describes a response that is not in the format of a node, such as the error page of a proxy. */
 export const describeForeignResponse = (server: string, status: number): string =>
   isGatewayStatus(status)

@@ -1,6 +1,6 @@
 import { findContextManager } from '../async-context.ts';
 import { byteLength } from '../byte-length.ts';
-import { type Problem, XcronError } from '../errors.ts';
+import { NOT_A_NODE, type Problem, XcronError } from '../errors.ts';
 import type { JobReceipt } from '../jobs/job-task-client.ts';
 import { nativeSetImmediate } from '../set-immediate.ts';
 import type { CallOptions, Task } from '../types.ts';
@@ -121,7 +121,7 @@ export function createJobSender(
     async function sendAlone(): Promise<JobReceipt> {
       const [item] = await post([job], options ?? { timeoutMs: Math.max(1, deadlineMs - performance.now()) });
       if (item?.created?.id !== undefined) return item.created;
-      throw new XcronError(item?.error?.detail ?? 'the server at the URL is not an xcron node', item?.error ?? {});
+      throw new XcronError(item?.error?.detail ?? NOT_A_NODE, item?.error ?? {});
     }
     return options === undefined || options.onFailure ? sendInBatch(job, sendAlone, options) : sendAlone();
   };
