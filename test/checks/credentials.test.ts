@@ -16,7 +16,12 @@ import { reservePort } from '../harness/ports.ts';
 import { waitFor } from '../harness/wait.ts';
 import { ROOT, readProjectFile } from '../support/project-files.ts';
 import { type Gateway, startGateway } from './credentials/gateway.ts';
-import { type OAuthServer, startOAuthServer, TOKEN_LIFETIME_SECONDS } from './credentials/oauth-server.ts';
+import {
+  HERD_CLIENT_ID,
+  type OAuthServer,
+  startOAuthServer,
+  TOKEN_LIFETIME_SECONDS,
+} from './credentials/oauth-server.ts';
 
 const NODE_IDS = ['n1', 'n2', 'n3'];
 const HERD_SIZE = 500;
@@ -51,7 +56,9 @@ describe('three nodes, configured as in docs/callback-credentials.md', () => {
       .replaceAll('https://billing.example', origin)
       .replaceAll('https://login.example', issuer);
     const file = join(folder, 'credentials.toml');
-    writeFileSync(file, /```toml\n(.*?)```/s.exec(page)?.[1] ?? assert.fail('the page has no file'));
+    const entries = /```toml\n(.*?)```/s.exec(page)?.[1] ?? assert.fail('the page has no file');
+    const billing = /\[oauth2\.billing]\n((?:.+\n)+)/.exec(entries)?.[1] ?? assert.fail('the page has no OAuth client');
+    writeFileSync(file, `${entries}\n[oauth2.herd]\n${billing.replace('"xcron"', `"${HERD_CLIENT_ID}"`)}`);
     writeFileSync(join(folder, 'billing-secret'), `${oauth.clientSecret}\n`);
     mkdirSync(certificateFolder);
     firstSerial = gateway.issueCertificate(certificateFolder);
@@ -68,7 +75,7 @@ describe('three nodes, configured as in docs/callback-credentials.md', () => {
   after(() => cleanup.disposeAsync());
 
   test('500 runs that are due together cause one token request', async (t) => {
-    const callback = { url: `${origin}/herd`, headers: { authorization: `Bearer \${secret:billing}` } };
+    const callback = { url: `${origin}/herd`, headers: { authorization: `Bearer \${secret:herd}` } };
     const schedule = new Date(Date.now() + 8_000);
     await openClient().putAll(
       Array.from({ length: HERD_SIZE }, (_, at) => ({ key: `herd-${at}`, schedule, callback })),

@@ -10,6 +10,8 @@ import { cleanEnvironment } from '../clean-environment.ts';
 
 const PACKAGE = 'oidc-provider@9.16.1';
 export const TOKEN_LIFETIME_SECONDS = 20;
+/** Its tokens last an hour, so that none is renewed while a slow machine sends a herd. */
+export const HERD_CLIENT_ID = 'herd';
 const SCOPE = 'invoices';
 
 interface Provider {
@@ -51,10 +53,13 @@ function installProvider(directory: string, issuer: string, clientSecret: string
   const installed = createRequire(join(directory, 'package.json'))('oidc-provider');
   const grant = { grant_types: ['client_credentials'], redirect_uris: [], response_types: [] };
   return new installed.default(issuer, {
-    clients: [{ client_id: 'xcron', client_secret: clientSecret, ...grant }],
+    clients: ['xcron', HERD_CLIENT_ID].map((id) => ({ client_id: id, client_secret: clientSecret, ...grant })),
     features: { clientCredentials: { enabled: true }, devInteractions: { enabled: false } },
     scopes: [SCOPE],
-    ttl: { ClientCredentials: TOKEN_LIFETIME_SECONDS },
+    ttl: {
+      ClientCredentials: (_: unknown, token: { clientId: string }) =>
+        token.clientId === HERD_CLIENT_ID ? 3_600 : TOKEN_LIFETIME_SECONDS,
+    },
     clockTolerance: 0,
   });
 }
