@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { openLogFile } from '../../../src/store/log/sqlite-log-file.ts';
+import { createLogFile, openLogFile } from '../../../src/store/log/sqlite-log-file.ts';
 import { removeDirectory, temporaryDirectory } from '../log-directory.ts';
 
 const MIB = 2 ** 20;
@@ -35,4 +35,15 @@ test('a transaction that exceeds the page cache reaches the WAL before its commi
   assert.equal(statSync(wal).size, 0);
   insert.run(4 * MIB);
   assert.ok(statSync(wal).size > 0);
+});
+
+test('a log that cannot be filled leaves no file, which would keep a full disk full', (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => removeDirectory(directory));
+  const description = { instance: 'a', hardState: { term: 0, votedFor: null }, base: { index: 0, term: 0 } };
+  const fill = () => {
+    throw new Error('disk full');
+  };
+  assert.throws(() => createLogFile(join(directory, 'log.db'), description, fill), /disk full/);
+  assert.deepEqual(readdirSync(directory), []);
 });
