@@ -337,8 +337,8 @@ export interface Attempt {
   readonly status: number | null;
   /** The error, if no response was received. */
   readonly error: string | null;
-  /** Set if the OAuth token endpoint was down or overloaded. */
-  readonly cause?: 'token_outage';
+  /** `token_outage` if the token endpoint was down or overloaded. More may be added. */
+  readonly cause?: string;
   /**
    * The first 200 bytes of a successful response, 1,024 from both ends of another, or the message of the final report
    * from the target.

@@ -11,7 +11,9 @@ export const TOKEN_FAILURE_TTL_MS = 5_000;
 /** No circuit breaker probes a token endpoint, so only a retry notices that it is back. */
 export const TOKEN_RETRY_DELAY_MS_MAX = 30_000;
 
-interface Failure extends Pick<Attempt, 'error' | 'cause'> {
+/** A client may receive causes that it does not know. */
+interface Failure<Cause extends string = AttemptCause> extends Pick<Attempt, 'error'> {
+  readonly cause?: Cause;
   readonly excerpt?: string | null;
 }
 
@@ -19,7 +21,11 @@ interface Failure extends Pick<Attempt, 'error' | 'cause'> {
  * Interprets attempts that were stored before entry version 17, which have only the wording. A target can imitate the
  * wording, but not the error code.
  */
-export const causeOfStoredAttempt = ({ cause, error, excerpt }: Failure): AttemptCause | undefined =>
+export const causeOfStoredAttempt = <Cause extends string>({
+  cause,
+  error,
+  excerpt,
+}: Failure<Cause>): Cause | AttemptCause | undefined =>
   cause ?? (error === 'token_unavailable' && excerpt?.startsWith(TOKEN_OUTAGE_PREFIX) ? 'token_outage' : undefined);
 
 /** Interprets the reports of senders up to 0.7.0, which have only the wording. */
@@ -27,7 +33,7 @@ export const causeOfReportedError = (report: Failure & { readonly detail: string
   causeOfStoredAttempt({ ...report, excerpt: report.detail });
 
 /** Such an attempt lacks `isAway`, with which members of every version would count it against the target. */
-export const isTokenOutage = (failure: Failure): boolean => causeOfStoredAttempt(failure) === 'token_outage';
+export const isTokenOutage = (failure: Failure<string>): boolean => causeOfStoredAttempt(failure) === 'token_outage';
 
 /** A run waits for its token endpoint as it does for an unreachable target. */
 export const classifyForRetry = (failure: Failure & Pick<Attempt, 'isAway' | 'status'>): FailureKind | null =>

@@ -300,7 +300,9 @@ const attemptSchema = closedObject({
   ended_at: timestampOrNull('When the response was fully received, or the attempt was abandoned.'),
   status: nullable('integer', 'The HTTP status of the response.'),
   error: nullable('string', 'The error, if no response was received.'),
-  cause: Type.Optional(enumSchema(['token_outage'], 'Set if the OAuth token endpoint was down or overloaded.')),
+  cause: Type.Optional(
+    Type.String({ description: '`token_outage` if the token endpoint was down or overloaded. More may be added.' }),
+  ),
   excerpt: nullable(
     'string',
     'The first 200 bytes of a successful response, 1,024 from both ends of another, or the message of the final report from the target.',
