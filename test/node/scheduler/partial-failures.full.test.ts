@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import { ExemptionCounter, formatExemptions } from '../../sim/exemptions.ts';
 import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
 import { seedsFromEnvironment } from '../../support/seeds.ts';
@@ -18,3 +19,7 @@ for (const seed of SEEDS)
       assert.ok(violations.length === 0, violations.join('\n'));
     },
   );
+
+test('a run that has not failed records its wait for a backlog window', () => {
+  assert.deepEqual(findViolations(drawScenario(29), new ExemptionCounter()), []);
+});

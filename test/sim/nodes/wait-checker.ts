@@ -1,6 +1,7 @@
 import { destinationOf } from '../../../src/tasks/callbacks/destination.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
+import { classifyTargetFailure } from '../../../src/tasks/retries/outage.ts';
 import { type StoredWait, totalWaitMs } from '../../../src/tasks/runs/waits.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
@@ -19,6 +20,9 @@ interface Period {
   owners: number;
 }
 
+/** A backlog window, which also holds runs that have not failed, needs at least this many timeouts. */
+const WINDOW_TIMEOUTS = 64;
+
 const formatGroupFact = ({ definition: { name, group } }: Task): string => `group ${group} of ${name}`;
 
 /**
@@ -35,6 +39,7 @@ export class WaitChecker {
   readonly #open = new Map<string, readonly Period[]>();
   readonly #ratedLimits = new Set<string>();
   readonly #targets = new Map<TaskId, Set<string>>();
+  readonly #timeouts = new Map<string, number>();
   #hasClockStepped = false;
 
   constructor(state: CommittedState, exemptions: ExemptionCounter, commitLagMs: number) {
@@ -84,6 +89,7 @@ export class WaitChecker {
         atMs,
       );
     } else if (execution.state === 'waiting' || execution.endedAtMs !== null) {
+      if (this.#open.has(`${taskId}/${run}/claim`)) this.#countTimeout(task, execution, atMs);
       this.#end(`${taskId}/${run}/claim`, atMs);
       if (execution.endedAtMs !== null) this.#end(`${taskId}/${run}`, atMs);
     }
@@ -112,7 +118,7 @@ export class WaitChecker {
         target_concurrency: () => isOwnTarget && (name.startsWith('xcron:') || ms <= heldMs(name)),
         task_concurrency: () => isOwnTarget && ms <= heldMs(`task ${taskId}`),
         circuit_breaker: () => isOwnTarget,
-        retry_budget: () => isOwnTarget && previous?.result === 'failed',
+        retry_budget: () => isOwnTarget && (previous?.result === 'failed' || ms <= heldMs(`timeouts ${name}`)),
         no_worker: () => (isOwnTarget || name === url) && name.startsWith('xcron:'),
         // The log does not show these.
         node_concurrency: () => true,
@@ -125,6 +131,15 @@ export class WaitChecker {
         () => `${describe()}, but ${reason} did not hold that long`,
       );
     }
+  }
+
+  #countTimeout({ definition }: Task, { attempts }: Execution, atMs: number): void {
+    const last = attempts.at(-1);
+    if (last === undefined || classifyTargetFailure(last) !== 'no_response') return;
+    const fact = `timeouts ${destinationOf(definition).target}`;
+    const count = (this.#timeouts.get(fact) ?? 0) + 1;
+    this.#timeouts.set(fact, count);
+    if (count === WINDOW_TIMEOUTS) this.#begin(fact, [fact], atMs);
   }
 
   /** A manual run is open before its first claim. */
