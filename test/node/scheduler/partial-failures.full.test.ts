@@ -5,6 +5,7 @@ import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
 import { seedsFromEnvironment } from '../../support/seeds.ts';
 import { findViolations } from './partial-failure-invariants.ts';
 import { drawScenario } from './partial-failure-scenarios.ts';
+import { simulateAll } from './partial-failure-simulation.ts';
 
 /** `FAILURES=500` sets the number of seeds; `FAILURES=37-37` repeats one. */
 const SEEDS = seedsFromEnvironment('FAILURES', seedsOfSuite(9, 60));
@@ -21,5 +22,10 @@ for (const seed of SEEDS)
   );
 
 test('a run that has not failed records its wait for a backlog window', () => {
-  assert.deepEqual(findViolations(drawScenario(29), new ExemptionCounter()), []);
+  const { world, plans } = simulateAll(drawScenario(29));
+  const attempts = plans.keys().flatMap((taskId) => {
+    const all = world.state.execution(taskId, 1)?.attempts ?? [];
+    return all.filter(({ number }, index) => number === 1 || all[index - 1]?.result === 'withheld');
+  });
+  assert.ok(attempts.some(({ waits = [] }) => waits.some(([reason]) => reason === 'retry_budget')));
 });

@@ -1,7 +1,8 @@
 import { destinationOf } from '../../../src/tasks/callbacks/destination.ts';
+import { resolveCallbackUrl } from '../../../src/tasks/callbacks/receiver.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { classifyTargetFailure } from '../../../src/tasks/retries/outage.ts';
+import { classifyTargetFailure, maskUrl } from '../../../src/tasks/retries/outage.ts';
 import { type StoredWait, totalWaitMs } from '../../../src/tasks/runs/waits.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
@@ -20,8 +21,17 @@ interface Period {
   owners: number;
 }
 
-/** A backlog window, which also holds runs that have not failed, needs at least this many timeouts. */
+/** A backlog window needs this many timeouts in a row. It also holds runs that have not failed, if they are late. */
 const WINDOW_TIMEOUTS = 64;
+const WINDOW_LATENESS_MS = 30_000;
+
+const formatWindowFact = (definition: Task['definition']): string =>
+  `window ${maskUrl(resolveCallbackUrl(definition))} of ${definition.namespace}`;
+
+function mayWaitForWindow(definition: Task['definition']): boolean {
+  const { kind, job } = destinationOf(definition);
+  return kind === 'http' && job === null && definition.retry.attempts !== 1 && definition.limit === undefined;
+}
 
 const formatGroupFact = ({ definition: { name, group } }: Task): string => `group ${group} of ${name}`;
 
@@ -39,7 +49,8 @@ export class WaitChecker {
   readonly #open = new Map<string, readonly Period[]>();
   readonly #ratedLimits = new Set<string>();
   readonly #targets = new Map<TaskId, Set<string>>();
-  readonly #timeouts = new Map<string, number>();
+  readonly #windows = new Map<TaskId, Set<string>>();
+  readonly #timeoutsInRow = new Map<string, number>();
   #hasClockStepped = false;
 
   constructor(state: CommittedState, exemptions: ExemptionCounter, commitLagMs: number) {
@@ -68,6 +79,10 @@ export class WaitChecker {
     if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') {
       const targets = this.#targets.get(event.taskId) ?? new Set();
       this.#targets.set(event.taskId, targets.add(destinationOf(event.definition).target));
+      if (mayWaitForWindow(event.definition)) {
+        const windows = this.#windows.get(event.taskId) ?? new Set();
+        this.#windows.set(event.taskId, windows.add(formatWindowFact(event.definition)));
+      }
     }
     if (!('attempt' in event)) return;
     const { taskId, run, attempt } = event;
@@ -105,6 +120,7 @@ export class WaitChecker {
     const heldMs = (...facts: string[]): number => this.#heldMs(facts, fromMs, atMs);
     const url = this.#state.task(taskId)?.definition.callback.url;
     const pausable = [taskId, ...(this.#targets.get(taskId) ?? []), url];
+    const windows = atMs - scheduledAtMs >= WINDOW_LATENESS_MS ? (this.#windows.get(taskId) ?? []) : [];
     for (const [reason, ms, name = ''] of waits) {
       const isOwnTarget = this.#targets.get(taskId)?.has(name) === true;
       const isTrue = {
@@ -118,7 +134,7 @@ export class WaitChecker {
         target_concurrency: () => isOwnTarget && (name.startsWith('xcron:') || ms <= heldMs(name)),
         task_concurrency: () => isOwnTarget && ms <= heldMs(`task ${taskId}`),
         circuit_breaker: () => isOwnTarget,
-        retry_budget: () => isOwnTarget && (previous?.result === 'failed' || ms <= heldMs(`timeouts ${name}`)),
+        retry_budget: () => isOwnTarget && (previous?.result === 'failed' || ms <= heldMs(...windows)),
         no_worker: () => (isOwnTarget || name === url) && name.startsWith('xcron:'),
         // The log does not show these.
         node_concurrency: () => true,
@@ -133,12 +149,16 @@ export class WaitChecker {
     }
   }
 
+  /** The period never ends, because the log does not show which responses renew a window. */
   #countTimeout({ definition }: Task, { attempts }: Execution, atMs: number): void {
     const last = attempts.at(-1);
-    if (last === undefined || classifyTargetFailure(last) !== 'no_response') return;
-    const fact = `timeouts ${destinationOf(definition).target}`;
-    const count = (this.#timeouts.get(fact) ?? 0) + 1;
-    this.#timeouts.set(fact, count);
+    if (last === undefined) return;
+    const fact = formatWindowFact(definition);
+    const failure = classifyTargetFailure(last);
+    if (failure === null && last.status !== null) this.#timeoutsInRow.delete(fact);
+    if (failure !== 'no_response' || last.error === 'connection_closed') return;
+    const count = (this.#timeoutsInRow.get(fact) ?? 0) + 1;
+    this.#timeoutsInRow.set(fact, count);
     if (count === WINDOW_TIMEOUTS) this.#begin(fact, [fact], atMs);
   }
 
