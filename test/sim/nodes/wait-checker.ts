@@ -1,8 +1,9 @@
+import { classifyAttemptEvent } from '../../../src/node/scheduler/breaker/target-health.ts';
 import { destinationOf } from '../../../src/tasks/callbacks/destination.ts';
 import { resolveCallbackUrl } from '../../../src/tasks/callbacks/receiver.ts';
 import type { TaskEvent } from '../../../src/tasks/evolve/event.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { classifyTargetFailure, maskUrl } from '../../../src/tasks/retries/outage.ts';
+import { maskUrl } from '../../../src/tasks/retries/outage.ts';
 import { type StoredWait, totalWaitMs } from '../../../src/tasks/runs/waits.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';
 import { assertRule } from '../checks/rule.ts';
@@ -89,6 +90,7 @@ export class WaitChecker {
     const task = this.#state.task(taskId);
     const execution = this.#state.execution(taskId, run);
     if (task === undefined || execution === undefined) return;
+    this.#countTimeout(task, event, atMs);
     if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') {
       if (event.waits !== undefined) this.#check(task, execution, attempt, event.waits, atMs);
       const { definition } = task;
@@ -104,7 +106,6 @@ export class WaitChecker {
         atMs,
       );
     } else if (execution.state === 'waiting' || execution.endedAtMs !== null) {
-      if (this.#open.has(`${taskId}/${run}/claim`)) this.#countTimeout(task, execution, atMs);
       this.#end(`${taskId}/${run}/claim`, atMs);
       if (execution.endedAtMs !== null) this.#end(`${taskId}/${run}`, atMs);
     }
@@ -150,13 +151,12 @@ export class WaitChecker {
   }
 
   /** The period never ends, because the log does not show which responses renew a window. */
-  #countTimeout({ definition }: Task, { attempts }: Execution, atMs: number): void {
-    const last = attempts.at(-1);
-    if (last === undefined) return;
+  #countTimeout({ definition }: Task, event: TaskEvent, atMs: number): void {
+    const result = classifyAttemptEvent(event);
+    if (result === null) return;
     const fact = formatWindowFact(definition);
-    const failure = classifyTargetFailure(last);
-    if (failure === null && last.status !== null) this.#timeoutsInRow.delete(fact);
-    if (failure !== 'no_response' || last.error === 'connection_closed') return;
+    if (result.kind === 'success' || result.kind === 'response') this.#timeoutsInRow.delete(fact);
+    if (result.kind !== 'no_response' || result.reason === 'connection_closed') return;
     const count = (this.#timeoutsInRow.get(fact) ?? 0) + 1;
     this.#timeoutsInRow.set(fact, count);
     if (count === WINDOW_TIMEOUTS) this.#begin(fact, [fact], atMs);
