@@ -63,3 +63,16 @@ test('manual retries pass a window, however long they wait for a slot', async ()
   const isUnsent = (requests) => requests.every(({ endedAtMs }) => endedAtMs !== null && endedAtMs < HELD_S * 1_000);
   assert.equal(batch.filter(isUnsent).length, 0);
 });
+
+test('a window holds a late run that has not failed, but no run that is on time', async () => {
+  const { cluster } = await createBacklog({ tags: ['late'], start_within: '65m' });
+  const respond = () => ({ status: 200, afterMs: 50 });
+  const onTime = await cluster.create({ route: `${HOST}/remind`, schedule: onceAt(HELD_S), respond });
+  await cluster.runUntil(HELD_S + 1);
+  assert.equal(onTime.length, 1);
+  await cluster.runUntil(400);
+  const { items } = await cluster.read('/v1/executions?tag=late');
+  const [{ failures, waits }] = items;
+  assert.equal(failures, 0);
+  assert.ok(waits.some(({ reason }) => reason === 'retry_budget'));
+});
