@@ -64,12 +64,13 @@ test('manual retries pass a window, however long they wait for a slot', async ()
   assert.equal(batch.filter(isUnsent).length, 0);
 });
 
-test('a window holds a late run that has not failed, but no run that is on time', async () => {
+test('a window holds a late run that has not failed, but not one that is only seconds late', async () => {
   const { cluster } = await createBacklog({ tags: ['late'], start_within: '65m' });
   const respond = () => ({ status: 200, afterMs: 50 });
-  const onTime = await cluster.create({ route: `${HOST}/remind`, schedule: onceAt(HELD_S), respond });
+  await cluster.runUntil(HELD_S);
+  const recent = await cluster.create({ route: `${HOST}/remind`, schedule: onceAt(HELD_S - 5), respond });
   await cluster.runUntil(HELD_S + 1);
-  assert.equal(onTime.length, 1);
+  assert.equal(recent.length, 1);
   await cluster.runUntil(400);
   const { items } = await cluster.read('/v1/executions?tag=late');
   const [{ failures, waits }] = items;
