@@ -179,6 +179,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
 
     { name: 'counts', lane: 'computes', command: checkTests('counts', 'payload-reads') },
     { name: 'pinned-seeds', lane: 'computes', command: checkTests('pinned-node-seeds') },
+    { name: 'fingerprints', lane: 'computes', command: checkTests('fingerprints') },
     { name: 'simulated-year', lane: 'computes', command: checkTests('year') },
     { name: 'properties', lane: 'computes', command: testRunner('properties', '--thorough') },
     { name: 'simulated-nodes', lane: 'computes', command: sim('--nodes', '--seeds', '10') },

@@ -9,7 +9,7 @@ import { createSimulatedClock } from '../../../src/sim/clock.ts';
 import type { DiskPart } from '../../../src/sim/disk.ts';
 import { createEventQueue, type EventQueue } from '../../../src/sim/event-queue.ts';
 import type { FaultyWorld } from '../../../src/sim/faulty-world.ts';
-import { hashText } from '../../../src/sim/hash.ts';
+import { hashText, mix } from '../../../src/sim/hash.ts';
 import { Host } from '../../../src/sim/host.ts';
 import { createNetwork, type Network } from '../../../src/sim/network.ts';
 import { pingPeer } from '../../../src/sim/peer-ping.ts';
@@ -496,8 +496,9 @@ export class NodeWorld implements FaultyWorld {
   }
 
   #applied(host: NodeHost, index: LogIndex, entry: Entry, { projection }: NodeProcess): void {
-    this.note(host, 'applied', index, entry.term);
     const isFirst = index > this.committed.index;
+    // The other nodes must apply the same data, so hashing it once is enough.
+    this.note(host, 'applied', index, isFirst ? mix(entry.term, hashText(entry.data)) : entry.term);
     this.check(() => this.committed.applied(host.nodeId, index, entry));
     if (isFirst) this.committed.hash().catch((error) => this.check(() => rethrow(error)));
     if (index % COMPARE_INTERVAL_ENTRIES === 0)
@@ -525,7 +526,7 @@ export class NodeWorld implements FaultyWorld {
 
   #onRequestArrived(nodeId: string, incarnation: number, request: CallbackRequest, status: number | null): void {
     const host = this.hosts.find((one) => one.nodeId === nodeId) ?? null;
-    this.note(host, 'sent', request.attempt, hashText(request.executionId), () => request);
+    this.note(host, 'sent', request.attempt, hashText(JSON.stringify(request)), () => request);
     const correctedMs = this.aheadMs - Math.max(0, Math.min(...this.wallOffsetMs));
     const isEarly = request.scheduledAtMs > this.latestMs - correctedMs;
     if (isEarly && request.scheduledAtMs <= this.latestMs) this.exemptions.record('runSentEarlyAfterCorrection');
