@@ -18,7 +18,7 @@ import { isPathOfOrigin, type Outage, parseTargetKeys, type TargetRecovery } fro
 import type { TaskId } from '../../tasks/task.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
 import type { Replica } from '../replication/replica.ts';
-import type { NotifiableWaitingRun, RetryQueues } from '../scheduler/breaker/retry-queues.ts';
+import type { AlertWatchList, NotifiableWaitingRun } from '../scheduler/breaker/alert-watch-list.ts';
 import { TrackedRoute } from '../scheduler/breaker/route.ts';
 import type { TargetHealthTracker } from '../scheduler/breaker/target-health.ts';
 import type { TrackedTarget } from '../scheduler/breaker/tracked-target.ts';
@@ -46,7 +46,7 @@ interface OutageNotifierOptions {
   readonly health: TargetHealthTracker;
   readonly replica: Replica;
   readonly taskIdAt: (nowMs: number) => TaskId;
-  readonly retries: Pick<RetryQueues, 'listWatched'>;
+  readonly watchList: Pick<AlertWatchList, 'list'>;
 }
 
 /** The maximum number of stored outages for routes, which leaves capacity for the outages of origins. */
@@ -222,7 +222,7 @@ export class OutageNotifier implements LeaderService {
   #notifyOwners(stored: readonly RecordedOutage[], nowMs: number): Promise<NextDelayMs> | undefined {
     if (Math.abs(nowMs - this.#ownersCheckedAtMs) < OUTAGE_NOTIFICATION_INTERVAL_MS) return undefined;
     this.#ownersCheckedAtMs = nowMs;
-    for (const [target, runs] of Map.groupBy(this.#options.retries.listWatched(), (run) => run.target)) {
+    for (const [target, runs] of Map.groupBy(this.#options.watchList.list(), (run) => run.target)) {
       const outage = stored.find((one) => one.target === target.name);
       const notified = new Set([...target.notified, ...(outage?.waitingTold ?? [])]);
       const place = (alert: BacklogAlert): Placement => this.#placeBacklogAlert(alert, target.name, nowMs);

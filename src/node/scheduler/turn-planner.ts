@@ -44,12 +44,13 @@ export class TurnPlanner {
 
   /** When a rate limit or a circuit breaker lets the next waiting run start, by the wall clock. */
   get nextUnblockAtMs(): number | null {
-    const { term, health, retries, queues, limits } = this.#parts;
+    const { term, health, retries, earlyRetries, queues, limits } = this.#parts;
     const { clock } = this.#context;
     const nowMs = clock.nowMs();
     const targetsAtMs = Math.min(
       term.phase === 'active' ? health.nextAtMs : Number.POSITIVE_INFINITY,
-      retries.nextAtMs(nowMs),
+      retries.nextAtMs,
+      earlyRetries.nextAtMs(nowMs),
     );
     let nextMs = earlier(Number.isFinite(targetsAtMs) ? targetsAtMs : null, queues.nextGateAtMs);
     for (const key of queues.blockedByLimits()) {

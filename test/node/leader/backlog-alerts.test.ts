@@ -21,7 +21,7 @@ class Backlogs extends GroupScenario {
     meta: () => this.state.meta(),
     failureGroups: this.groups,
     health: { isLeading: true, outages: [] },
-    retries: { listWatched: () => this.#runs },
+    watchList: { list: () => this.#runs },
     replica: {
       core: { configuration: { members: [], featureLevel: this.version } },
       propose: (decision, settle) => settle({ kind: this.commit(decision)[0] ? 'applied' : 'rejected' }),

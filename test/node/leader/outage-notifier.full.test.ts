@@ -98,7 +98,7 @@ class NotifierSimulator extends SchedulerSimulator {
       meta,
       onTargetUrl: this.onTargetUrl,
       health: this.leaderNode?.health,
-      retries: this.leaderNode?.scheduler.retries,
+      watchList: this.leaderNode?.scheduler.watchList,
       replica: {
         core,
         propose: (decision: LogDecision, settle: (outcome: ProposeOutcome) => void) => settle(this.#commit(decision)),

@@ -44,7 +44,7 @@ class RouteOutages extends GroupScenario {
       onTargetUrl: 'https://operator.example/',
       notificationFormat: 'json',
       health: { isLeading: true, outages: this.#routes },
-      retries: { listWatched: () => [] },
+      watchList: { list: () => [] },
       replica: {
         core: { configuration: { members: [], featureLevel: this.version } },
         propose: (decision, settle) => settle({ kind: this.commit(decision)[0] ? 'applied' : 'rejected' }),
