@@ -65,21 +65,21 @@ export class JobHolds {
     return isJobPaused(this.#options.meta(), app, jobType) ? this.holdOf(app, jobType, nowMs) : null;
   }
 
-  /** Releases the holds that no longer apply, after the pauses or the workers of this app have changed. */
+  /** Lifts the holds that no longer apply, after the pauses or the workers of this app have changed. */
   review(app: string): void {
     const holds = this.#byApp.get(app);
     if (holds === undefined) return;
-    for (const hold of holds.shared.values()) this.#release(hold);
+    for (const hold of holds.shared.values()) this.#lift(hold);
     holds.shared.clear();
     for (const [jobType, hold] of holds.byJobType) {
       if (hold.gate.waiting > 0 && hold.reason === this.reasonOf(app, jobType)) continue;
       holds.byJobType.delete(jobType);
-      this.#release(hold);
+      this.#lift(hold);
     }
     if (holds.byJobType.size === 0) this.#byApp.delete(app);
   }
 
-  /** Releases the undeclared types of apps that have an Upgrade worker now, and drops the holds of unused apps. */
+  /** Lifts the holds on undeclared types of apps that have an Upgrade worker now, and drops the holds of unused apps. */
   onWorkersChanged(): void {
     const { workers } = this.#options;
     for (const [app, { byJobType, shared }] of this.#byApp) {
@@ -98,7 +98,7 @@ export class JobHolds {
   #getOrCreate<Key>(holds: Map<Key, JobHold>, key: Key, reason: JobHoldReason, nowMs: number): JobHold {
     const known = holds.get(key);
     if (known?.reason === reason) return known;
-    if (known !== undefined) this.#release(known);
+    if (known !== undefined) this.#lift(known);
     const opensAtMs = (atMs: number): number => (this.#active.has(hold) ? Number.POSITIVE_INFINITY : atMs);
     const gate = createQueueGate(reason === 'paused' ? 'no_sender' : 'target_down', opensAtMs, () => {});
     const hold: JobHold = { reason, sinceMs: nowMs, gate: { ...gate, hold: reason } };
@@ -107,7 +107,7 @@ export class JobHolds {
     return hold;
   }
 
-  #release(hold: JobHold): void {
+  #lift(hold: JobHold): void {
     this.#active.delete(hold);
     this.#options.queues.wake(hold.gate.id);
   }

@@ -11,9 +11,9 @@ test('each run claimed in advance is passed to the sender once, at its due time,
   const clock = createSteppedClock(0);
   const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: string[] = [];
-  preclaims.hold(300, () => due.push('third'));
-  preclaims.hold(100, () => due.push('first'));
-  preclaims.hold(200, () => due.push('second'));
+  preclaims.add(300, () => due.push('third'));
+  preclaims.add(100, () => due.push('first'));
+  preclaims.add(200, () => due.push('second'));
   assert.equal(clock.timers, 1);
   clock.pass(99);
   assert.deepEqual(due, []);
@@ -29,7 +29,7 @@ test('a run claimed in advance is not passed to the sender by a poll before its 
   const clock = createSteppedClock(0);
   const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: number[] = [];
-  preclaims.hold(PRECLAIM_POLL_INTERVAL_MS + 1, () => due.push(clock.nowMs()));
+  preclaims.add(PRECLAIM_POLL_INTERVAL_MS + 1, () => due.push(clock.nowMs()));
   clock.pass(PRECLAIM_POLL_INTERVAL_MS);
   assert.deepEqual(due, []);
   clock.pass(1);
@@ -40,8 +40,8 @@ test('a run claimed in advance is never passed to the sender after it is cancell
   const clock = createSteppedClock(0);
   const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: number[] = [];
-  const cancel = preclaims.hold(100, () => due.push(100));
-  const cancelTooLate = preclaims.hold(100, () => due.push(101));
+  const cancel = preclaims.add(100, () => due.push(100));
+  const cancelTooLate = preclaims.add(100, () => due.push(101));
   assert.equal(cancel(), true);
   assert.equal(cancel(), false);
   assert.equal(preclaims.size, 1);
@@ -54,13 +54,13 @@ test('runs claimed in advance are sent promptly after a forward clock step, and 
   const clock = createSteppedClock(0);
   const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: number[] = [];
-  preclaims.hold(2_000, () => due.push(2_000));
-  preclaims.hold(2_500, () => due.push(2_500));
+  preclaims.add(2_000, () => due.push(2_000));
+  preclaims.add(2_500, () => due.push(2_500));
   clock.jump(2_500);
   clock.pass(PRECLAIM_POLL_INTERVAL_MS);
   assert.deepEqual(due, [2_000, 2_500]);
   clock.jump(-3_600_000);
-  preclaims.hold(3_000, () => due.push(3_000));
+  preclaims.add(3_000, () => due.push(3_000));
   clock.pass(3_000);
   assert.deepEqual(due, [2_000, 2_500]);
   clock.pass(3_600_000);
@@ -72,16 +72,16 @@ test('after a process stall, runs claimed in advance are sent only after a linea
   const due: string[] = [];
   const barriers: (() => void)[] = [];
   const preclaims = new PreclaimTracker(clock, () => new Promise((resolve) => barriers.push(() => resolve(true))));
-  const cancel = preclaims.hold(1_000, () => due.push('lost'));
-  preclaims.hold(1_000, () => due.push('first'));
-  preclaims.hold(1_250, () => due.push('second'));
+  const cancel = preclaims.add(1_000, () => due.push('lost'));
+  preclaims.add(1_000, () => due.push('first'));
+  preclaims.add(1_250, () => due.push('second'));
   clock.pass(600);
   // The node resumes just after the due time, having received no message for half a second.
   clock.stall(500);
   clock.pass(100);
   assert.deepEqual(due, []);
   assert.equal(barriers.length, 1);
-  preclaims.hold(1_210, () => due.push('new'));
+  preclaims.add(1_210, () => due.push('new'));
   clock.pass(20);
   assert.equal(cancel(), true);
   barriers[0]?.();
@@ -100,15 +100,15 @@ test('holding more advance claims than a leader may assign to a node violates an
     [4_096, 8_192],
   ] as const) {
     const preclaims = new PreclaimTracker(createSteppedClock(0), unexpectedBarrier, maxInFlight);
-    for (let count = 0; count < preclaimsMax; count += 1) preclaims.hold(1_000, () => {});
-    assert.throws(() => preclaims.hold(1_000, () => {}), /I10/);
+    for (let count = 0; count < preclaimsMax; count += 1) preclaims.add(1_000, () => {});
+    assert.throws(() => preclaims.add(1_000, () => {}), /I10/);
   }
 });
 
 test('no run claimed in advance is passed to the sender after stop()', () => {
   const clock = createSteppedClock(0);
   const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
-  preclaims.hold(100, () => assert.fail('released after stop()'));
+  preclaims.add(100, () => assert.fail('released after stop()'));
   preclaims.stop();
   clock.pass(1_000);
 });
@@ -117,7 +117,7 @@ test('a herd is released in slices and in order, and a run of a later slice can 
   const clock = createSteppedClock(0);
   const preclaims = new PreclaimTracker(clock, unexpectedBarrier);
   const due: number[] = [];
-  const cancels = Array.from({ length: 150 }, (_, at) => preclaims.hold(100, () => due.push(at)));
+  const cancels = Array.from({ length: 150 }, (_, at) => preclaims.add(100, () => due.push(at)));
   clock.pass(100);
   assert.equal(due.length, 64);
   assert.equal(cancels[149]?.(), true);
@@ -133,16 +133,16 @@ function createHerdFixture() {
   const opened: [origin: string, count: number, dueInMs: number][] = [];
   const herds = new HerdTracker(clock, { connectEarly: (...call) => void opened.push(call) });
   const preclaims = new PreclaimTracker(clock, unexpectedBarrier, 4_096, herds);
-  const hold = (count: number, origin: string, dueAtMs = 1_000) =>
-    Array.from({ length: count }, () => preclaims.hold(dueAtMs, () => {}, origin));
-  return { clock, opened, hold };
+  const add = (count: number, origin: string, dueAtMs = 1_000) =>
+    Array.from({ length: count }, () => preclaims.add(dueAtMs, () => {}, origin));
+  return { clock, opened, add };
 }
 
 test('the HTTPS origins of a herd share its early connections, which are opened shortly before it is due', () => {
-  const { clock, opened, hold } = createHerdFixture();
-  hold(300, 'https://a');
-  hold(100, 'https://b');
-  hold(300, 'http://plain');
+  const { clock, opened, add } = createHerdFixture();
+  add(300, 'https://a');
+  add(100, 'https://b');
+  add(300, 'http://plain');
   clock.pass(1_000 - HERD_CONNECT_AHEAD_MS - 1);
   assert.deepEqual(opened, []);
   clock.pass(1);
@@ -153,16 +153,16 @@ test('the HTTPS origins of a herd share its early connections, which are opened 
 });
 
 test('a herd with more origins than early connections opens no more than its limit', () => {
-  const { clock, opened, hold } = createHerdFixture();
-  for (let host = 0; host < 1_000; host += 1) hold(1, `https://${host}.example`);
-  hold(1_000, 'https://largest');
+  const { clock, opened, add } = createHerdFixture();
+  for (let host = 0; host < 1_000; host += 1) add(1, `https://${host}.example`);
+  add(1_000, 'https://largest');
   clock.pass(999);
   assert.deepEqual(opened[0]?.slice(0, 2), ['https://largest', 50]);
   assert.equal(opened.length, 51);
 });
 
 test('preclaims that arrive after a herd has got its early connections share the same limit', () => {
-  const { clock, opened, hold } = createHerdFixture();
+  const { clock, opened, add } = createHerdFixture();
   clock.pass(700);
   for (const [origin, size] of [
     ['https://a', 40],
@@ -170,7 +170,7 @@ test('preclaims that arrive after a herd has got its early connections share the
     ['https://b', 128],
     ['https://c', 128],
   ] as const) {
-    hold(size, origin);
+    add(size, origin);
     clock.pass(10);
   }
   assert.deepEqual(
@@ -180,10 +180,10 @@ test('preclaims that arrive after a herd has got its early connections share the
 });
 
 test('no connection is opened early for a few runs, for spread-out runs, or for cancelled ones', () => {
-  const { clock, opened, hold } = createHerdFixture();
-  hold(HERD_SIZE_MIN - 1, 'https://few');
-  for (let at = 1; at <= 100; at += 1) hold(1, 'https://spread', 1_000 + at);
-  for (const cancel of hold(100, 'https://paused', 2_000)) cancel();
+  const { clock, opened, add } = createHerdFixture();
+  add(HERD_SIZE_MIN - 1, 'https://few');
+  for (let at = 1; at <= 100; at += 1) add(1, 'https://spread', 1_000 + at);
+  for (const cancel of add(100, 'https://paused', 2_000)) cancel();
   clock.pass(3_000);
   assert.deepEqual(opened, []);
 });

@@ -58,13 +58,13 @@ export class EarlyRetries {
   }
 
   /** Starts waking the retries of these routes. An operator also wakes those that a success would not. */
-  wake(uses: Iterable<NamespaceRouteHealth>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
-    for (const use of uses)
-      for (const key of listWakeableQueues(use, by)) {
+  wake(routeStates: Iterable<NamespaceRouteHealth>, nowMs: number, by: 'success' | 'operator' = 'success'): void {
+    for (const routeState of routeStates)
+      for (const key of listWakeableQueues(routeState, by)) {
         const size = this.#options.queues.sizeOf(key);
         if (size === 0) continue;
-        const wake = this.#wakes.get(wakeIdOf(use)) ?? createWakeUp(use, nowMs);
-        this.#wakes.set(wakeIdOf(use), wake);
+        const wake = this.#wakes.get(wakeIdOf(routeState)) ?? createWakeUp(routeState, nowMs);
+        this.#wakes.set(wakeIdOf(routeState), wake);
         wake.pending.set(key, size);
         this.#activate(wake, nowMs);
       }
@@ -72,14 +72,15 @@ export class EarlyRetries {
 
   /** Updates failure counts and slow start with the result of a retry. Call it before `TargetHealthTracker.record`. */
   onResult(task: Task, execution: Execution, { kind }: AttemptResult, nowMs: number): void {
-    const use = countAttempts(execution) > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
-    if (use === undefined) return;
+    const routeState =
+      countAttempts(execution) > 1 ? this.#options.health.namespaceRouteOf(task.definition) : undefined;
+    if (routeState === undefined) return;
     const key = formatPositionKey(execution);
     const before = this.#ownFailures.get(key) ?? 0;
     this.#ownFailures.delete(key);
-    if (execution.state === 'waiting' && use.wokenAtMs >= (previousAttemptStartMs(execution) ?? nowMs))
+    if (execution.state === 'waiting' && routeState.wokenAtMs >= (previousAttemptStartMs(execution) ?? nowMs))
       setBounded(this.#ownFailures, key, before + 1, TRACKED_FAILING_TASKS_MAX);
-    const wake = this.#wakes.get(wakeIdOf(use));
+    const wake = this.#wakes.get(wakeIdOf(routeState));
     if (wake === undefined) return;
     const didRespond = kind === 'success' || kind === 'response';
     wake.consecutiveFailures = didRespond ? 0 : wake.consecutiveFailures + 1;
@@ -143,14 +144,14 @@ export class EarlyRetries {
 const wakeIdOf = ({ namespace, route }: NamespaceRouteHealth): string => `${namespace ?? ''} ${route.origin}`;
 
 const createWakeUp = ({ namespace, route }: NamespaceRouteHealth, nowMs: number): WakeUp => ({
-  queue: { ...SHARED_QUEUE_KEY, namespace, target: route.origin, app: route.app, kind: 'released' },
+  queue: { ...SHARED_QUEUE_KEY, namespace, target: route.origin, app: route.app, kind: 'early_retry' },
   pending: new Map(),
   budget: new RetryBudget(),
   untilMs: nowMs,
   consecutiveFailures: 0,
 });
 
-function listWakeableQueues(use: NamespaceRouteHealth, by: 'success' | 'operator'): readonly QueueKey[] {
-  if (by === 'operator') return [use.wakeable, use.dormant, use.exempt];
-  return use.gate.waiting === 0 ? [] : [use.wakeable];
+function listWakeableQueues(routeState: NamespaceRouteHealth, by: 'success' | 'operator'): readonly QueueKey[] {
+  if (by === 'operator') return [routeState.wakeable, routeState.dormant, routeState.exempt];
+  return routeState.gate.waiting === 0 ? [] : [routeState.wakeable];
 }

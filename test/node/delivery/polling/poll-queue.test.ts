@@ -128,7 +128,7 @@ test('the search for a silent attempt visits no other lease', async () => {
   const registry = new WorkerRegistry(clock);
   const attempts = range.map((at) => ({ taskId: `${at}`, run: 1, attempt: 1 }));
   const registration = registry.recordPoll(createWorkerPoll({ take: 1 }));
-  for (const attempt of attempts) registration.hold(attempt.taskId, attempt);
+  for (const attempt of attempts) registration.addLease(attempt.taskId, attempt);
   registration.end(COUNT);
   registry.forgetLeases(['0']);
   clock.pass(3_600_000);

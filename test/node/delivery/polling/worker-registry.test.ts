@@ -12,7 +12,7 @@ test('a silent process is listed as disconnected for five minutes, and until its
   const registry = new WorkerRegistry(clock);
   const show = () => registry.list().map(({ isConnected, jobs, leases }) => [isConnected, jobs, leases.length]);
   const first = registry.recordPoll({ ...poll, jobs: ['mail'] });
-  first.hold('lease', { taskId: '1', run: 1, attempt: 1 });
+  first.addLease('lease', { taskId: '1', run: 1, attempt: 1 });
   const heartbeat = registry.recordPoll({ ...poll, take: 0 });
   first.end(1);
   clock.advance(25_000);
