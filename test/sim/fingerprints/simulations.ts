@@ -13,7 +13,7 @@ import { simulatePolling } from '../nodes/simulate-polling.ts';
 import type { SimulationReport } from '../simulate.ts';
 
 /** The hash covers the log and the requests. The figures only help to explain a hash that has changed. */
-export type Fingerprint = Traced<object>;
+type Fingerprint = Traced<object>;
 
 export const SIMULATIONS: Readonly<Record<string, () => Fingerprint | Promise<Fingerprint>>> = {
   // Whole nodes with the production sender, and modelled hosts.
@@ -33,6 +33,7 @@ export const SIMULATIONS: Readonly<Record<string, () => Fingerprint | Promise<Fi
   'hanging tasks, seed 2': () => fingerprintHanging(2),
   'hanging tasks, seed 3': () => fingerprintHanging(3),
   'retry by an operator': simulateOperatorRetry,
+  'runs beside a backlog': simulateRunsBesideBacklog,
   'slow and quick paths': simulateSlowAndQuickPaths,
 
   // The scheduler alone.
@@ -62,20 +63,18 @@ async function fingerprintHanging(seed: number): Promise<Fingerprint> {
 }
 
 function fingerprintNodes({ traceHash, counts, failure }: SimulationReport): Traced<{ elections?: number }> {
-  if (failure !== null) throw new Error(`${failure.rule}: ${failure.message}`);
+  if (failure !== null) throw new Error(failure.message);
   return { traceHash, elections: counts.elections ?? 0 };
 }
 
-function fingerprintScheduler({
-  events,
-  sent,
-  probes,
-}: SchedulerSimulator): Traced<{ requests: number; open: number }> {
-  return {
+function fingerprintScheduler({ events, sent, probes }: SchedulerSimulator): Fingerprint {
+  const fingerprint = {
     traceHash: hashText(JSON.stringify([events, sent, probes])).toString(16),
     requests: sent.length,
     open: Math.max(...sent.map(({ concurrency }) => concurrency)),
+    doneS: Math.round((sent.at(-1)?.atMs ?? 0) / 1_000),
   };
+  return fingerprint;
 }
 
 function simulateOperatorRetry(): Promise<Fingerprint> {
@@ -86,6 +85,16 @@ function simulateOperatorRetry(): Promise<Fingerprint> {
       { tasks: 10, atS: 20, hangUntilS: 100, firstRequest: 'lost' },
     ],
     steps: [[120, (cluster) => cluster.send('POST', '/v1/targets/retry', { url: BACKLOG_ORIGIN })]],
+  });
+}
+
+function simulateRunsBesideBacklog(): Promise<Fingerprint> {
+  return measureBacklog({
+    title: 'retries after a 500 on a route that has a backlog window',
+    groups: [
+      { tasks: 100, hang: 100 },
+      { tasks: 10, atS: 150, intervalS: 10, firstRequest: 'fails' },
+    ],
   });
 }
 
