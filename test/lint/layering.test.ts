@@ -87,6 +87,8 @@ describe('the layering checker', () => {
     ['src/node/a.ts', "import { run } from '../sim/run.ts';", /node may not know sim/],
     ['src/cli/a.ts', "import { given } from '../../test/tasks/given.ts';", /production code only/],
     ['src/node/scheduler/a.ts', "import type { Leader } from '../leader/b.ts';", /scheduler may not know node\/leader/],
+    ['src/node/flow-control/a.ts', "import type { A } from '../scheduler/b.ts';", /flow-control may not know node/],
+    ['src/node/flow-control/a.ts', "import { now } from '../../lib/base/clock.ts';", /clock/],
     ['src/schedule/a.ts', "import type { Task } from '../tasks/task.ts';", /schedule may not know tasks/],
     ['src/node/scheduler/a.ts', "import type { A } from '../api.ts';", /scheduler may not know node/],
     ['src/lib/base/brand.ts', "import type { Term } from '../../raft/types.ts';", /base may not know raft/],
@@ -143,6 +145,7 @@ describe('the layering checker', () => {
   for (const code of impure) {
     test(`the purity check flags ${code} in a pure layer only`, () => {
       assert.equal(findImpureCalls(new Map([['src/tasks/a.ts', code]])).length, 1);
+      assert.equal(findImpureCalls(new Map([['src/node/flow-control/a.ts', code]])).length, 1);
       assertNoProblems(findImpureCalls(new Map([['src/node/a.ts', code]])));
     });
   }

@@ -91,11 +91,11 @@ test('only a run with a lease or a report needs the report key', () => {
 
 test('a pause holds a job although it has a slot', () => {
   const hold = { reason: 'paused', sinceMs: 0 };
-  const { kind, holder } = setUp(WORKER).decide({ due: { hold } });
-  assert.deepEqual([kind, holder], ['hold', hold]);
+  const { kind, gateOwner } = setUp(WORKER).decide({ due: { hold } });
+  assert.deepEqual([kind, gateOwner], ['wait-at-gate', hold]);
 });
 
-test('an open circuit breaker holds a run, unless it is a trial or the breaker has released it', () => {
+test('an open circuit breaker stops a run, unless it is a trial or comes from the breaker’s gate', () => {
   const { task, decide } = setUp(HTTP);
   const breaker = new CircuitBreaker('http://a', { type: 'origin', hasTrials: () => true }, () => {});
   breaker.open('connect_refused', task.nextAtMs, task.nextAtMs);
@@ -104,7 +104,7 @@ test('an open circuit breaker holds a run, unless it is a trial or the breaker h
     return [kind, passesGate];
   });
   assert.deepEqual(outcomes, [
-    ['hold', false],
+    ['wait-at-gate', false],
     ['claim', false],
     ['claim', true],
   ]);

@@ -56,7 +56,7 @@ test('a new leader loads a backlog of retries once and in task order, and first 
     },
     router: { initialKey: () => SHARED_QUEUE_KEY },
     queues: { find: () => null, put: (_key, { taskId }) => queued.set(taskId, loaded.length) },
-    retries: { park: (_task, { taskId }) => queued.set(taskId, queued.get(taskId) ?? loaded.length) },
+    retries: { queueRetry: (_task, { taskId }) => queued.set(taskId, queued.get(taskId) ?? loaded.length) },
     onRead: () => assert.ok(queued.size === count || !scanner.hasScannedThrough(nowMs)),
     failed: assert.fail,
   });

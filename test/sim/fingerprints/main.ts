@@ -13,24 +13,27 @@ import { ROOT } from '../../support/project-files.ts';
 import { SIMULATIONS } from './simulations.ts';
 import { type FingerprintLine, listDifferences, PRINT_PROGRAM, takeFingerprints } from './take-fingerprints.ts';
 
-const USAGE = 'usage: npm run fingerprints -- [--against COMMIT] [--only PART_OF_A_NAME]';
+const USAGE = 'usage: npm run fingerprints -- [--against COMMIT] [--filter PART_OF_A_NAME]';
 const NAME_WIDTH = Math.max(...Object.keys(SIMULATIONS).map((name) => name.length));
 
 const existsInGit = (object: string): boolean =>
   spawnSync('git', ['cat-file', '-e', object], { cwd: ROOT }).status === 0;
 
-function parseOptions(): { readonly against: string | undefined; readonly only: string } {
-  const { values } = parseArgs({ options: { against: { type: 'string' }, only: { type: 'string', default: '' } } });
-  const { against, only } = values;
-  if (!Object.keys(SIMULATIONS).some((name) => name.includes(only)))
-    throw new Error(`no simulation has "${only}" in its name`);
+const findFirstCommit = (): string =>
+  execFileSync('git', ['log', '--diff-filter=A', '--format=%h', '--', PRINT_PROGRAM], { cwd: ROOT }).toString().trim();
+
+function parseOptions(): { readonly against: string | undefined; readonly filter: string } {
+  const { values } = parseArgs({ options: { against: { type: 'string' }, filter: { type: 'string', default: '' } } });
+  const { against, filter } = values;
+  if (!Object.keys(SIMULATIONS).some((name) => name.includes(filter)))
+    throw new Error(
+      `no simulation has "${filter}" in its name. The names are:\n${Object.keys(SIMULATIONS).join('\n')}`,
+    );
   if (against !== undefined && !existsInGit(`${against}^{commit}`))
     throw new Error(`${against} is not a commit of this repository`);
   if (against !== undefined && !existsInGit(`${against}:${PRINT_PROGRAM}`))
-    throw new Error(
-      `${against} has no fingerprints. The first commit with them is the last of: git log ${PRINT_PROGRAM}`,
-    );
-  return { against, only };
+    throw new Error(`${against} has no fingerprints. The oldest commit with them is ${findFirstCommit()}`);
+  return { against, filter };
 }
 
 /** Writes the files of a commit into a folder. It gets its own packages only if they differ from the installed ones. */
@@ -48,18 +51,18 @@ const formatLine = ({ hash, name, figures }: FingerprintLine): string =>
   `${(hash ?? 'failed').padEnd(8)}  ${name.padEnd(NAME_WIDTH)}  ${figures}`.trimEnd();
 
 /** Returns whether every simulation has passed. */
-async function print(only: string): Promise<boolean> {
-  const lines = await takeFingerprints(ROOT, only);
+async function print(filter: string): Promise<boolean> {
+  const lines = await takeFingerprints(ROOT, filter);
   for (const line of lines) console.log(formatLine(line));
   return lines.every(({ hash }) => hash !== null);
 }
 
 /** Prints the lines that differ, like `diff`. Returns whether none does. */
-async function compare(commit: string, only: string): Promise<boolean> {
+async function compare(commit: string, filter: string): Promise<boolean> {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-fingerprints-'));
   try {
     checkOut(commit, folder);
-    const [before, after] = await Promise.all([takeFingerprints(folder, only), takeFingerprints(ROOT, only)]);
+    const [before, after] = await Promise.all([takeFingerprints(folder, filter), takeFingerprints(ROOT, filter)]);
     const differences = listDifferences(before, after);
     for (const name of differences) {
       for (const line of before) if (line.name === name) console.log(`- ${formatLine(line)}`);
@@ -76,7 +79,7 @@ async function compare(commit: string, only: string): Promise<boolean> {
 
 const options = parseOrPrintUsage(parseOptions, USAGE);
 if (options !== null) {
-  const { against, only } = options;
-  const isOk = against === undefined ? await print(only) : await compare(against, only);
+  const { against, filter } = options;
+  const isOk = against === undefined ? await print(filter) : await compare(against, filter);
   process.exitCode = isOk ? 0 : 1;
 }

@@ -17,10 +17,11 @@ export async function takeFingerprints(root: string, filter = ''): Promise<reado
   const { stdout } = await promisify(execFile)(process.execPath, [PRINT_PROGRAM, filter], {
     cwd: root,
     timeout: RUN_MS_MAX,
-  }).catch((error: Error & { killed?: boolean }) => {
-    throw error.killed
-      ? new Error(`the simulations in ${root} did not end within ${RUN_MS_MAX / 60_000} minutes`)
-      : error;
+  }).catch((error: Error & { killed: boolean; stdout: string }) => {
+    if (!error.killed) throw error;
+    throw new Error(
+      `a simulation in ${root} hangs. Only these ended in ${RUN_MS_MAX / 60_000} minutes:\n${error.stdout}`,
+    );
   });
   const lines = stdout.split('\n').filter((line) => line !== '');
   return lines.map((line) => {
