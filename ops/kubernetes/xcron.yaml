@@ -69,7 +69,7 @@ spec:
       containers:
         - name: xcron
           # Set this to the image in your own registry.
-          image: xcron:0.8.0
+          image: xcron:0.9.0
           env:
             - { name: SCHEME, value: http }
             - name: XCRON_NODE_ID
