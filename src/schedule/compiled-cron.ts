@@ -1,4 +1,4 @@
-import { CRON_FIELD_RULES, type CronValue, expandCronField } from './cron-fields.ts';
+import { CRON_FIELD_RULES, type CronValue, expandCronField, splitPlus } from './cron-fields.ts';
 import { maxDaysInMonth } from './gregorian.ts';
 
 /**
@@ -29,9 +29,9 @@ export interface CompiledCron {
 
 /** Compiles six normalized cron fields. Returns null for fields that this version's `parseSchedule` never produces. */
 export function compileCron(fields: string): CompiledCron | null {
-  const texts = fields.split(' ');
-  const [second = '', minute = '', hour = '', dayOfMonth = '', , dayOfWeek = ''] = texts;
-  const values = expandFields(texts);
+  const [second = '', minute = '', hour = '', dayOfMonth = '', month = '', lastField = ''] = fields.split(' ');
+  const [plus, dayOfWeek] = splitPlus(lastField);
+  const values = expandFields([second, minute, hour, dayOfMonth, month, dayOfWeek]);
   if (values === null) return null;
   const [seconds = [], minutes = [], hours = [], dates = [], months = [], weekdays = []] = values;
   const monthNumbers = numbersOf(months);
@@ -40,7 +40,7 @@ export function compileCron(fields: string): CompiledCron | null {
     specialDates: dates.filter((value) => typeof value === 'string').map(specialDateOf),
     weekdays: numbersOf(weekdays),
     specialWeekdays: weekdays.filter((value) => typeof value === 'string').map(specialWeekdayOf),
-    bothMustMatch: isStar(dayOfMonth) || isStar(dayOfWeek),
+    bothMustMatch: plus !== '' || isStar(dayOfMonth) || isStar(dayOfWeek),
   };
   const daysByMonthShape = new Map<number, number>();
   return {
@@ -92,7 +92,7 @@ export interface CronDaySets {
   readonly specialWeekdays: readonly NthWeekday[];
   /**
    * If one of the two day fields starts with a star, a day must match both. If both are restricted, it is enough to
-   * match one of them (crontab(5)).
+   * match one of them (crontab(5)), unless the day of the week starts with `+`.
    */
   readonly bothMustMatch: boolean;
 }

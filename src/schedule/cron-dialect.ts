@@ -1,6 +1,6 @@
 import { ok } from '../lib/base/result.ts';
 import { type NormalizedCron, normalizeCron, type ScheduleToken } from './cron-expression.ts';
-import { DAY_OF_WEEK_RULE, expandCronField, WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
+import { DAY_OF_WEEK_RULE, expandCronField, splitPlus, WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { toConsecutiveRanges } from './format-values.ts';
 
@@ -40,6 +40,9 @@ export function parseCronDialect(
   seed: string,
   isEventBridge = false,
 ): ScheduleParseResult<ParsedCron> {
+  const offset = findTrailingOffset(words, end, seed);
+  if (offset !== null)
+    return refuseSchedule('schedule_field', offset.start, `${quoteInput(offset.text)} could be a UTC offset.`);
   const [interpretation = { words, year: null }, other] = isEventBridge
     ? interpretCronCall(words)
     : interpretationsOf(words);
@@ -57,6 +60,17 @@ export function parseCronDialect(
 const DAY_OF_MONTH_AT = 3;
 const DAY_OF_WEEK_AT = 5;
 const YEAR = /^(?:\*|[12][0-9]{3}(?:[-,/][0-9,/-]*)?)$/;
+
+/**
+ * `0 9 * * * +2` is valid with six fields, but its author more likely means five fields and a UTC offset. So a number
+ * after `+` counts as a weekday only beside a range of dates, or if the first five fields are no expression.
+ */
+function findTrailingOffset(words: readonly ScheduleToken[], end: number, seed: string): ScheduleToken | null {
+  const last = words[DAY_OF_WEEK_AT];
+  if (words.length !== 6 || last === undefined || !/^\+[0-9]+$/.test(last.text)) return null;
+  const hasDateRange = words[DAY_OF_MONTH_AT]?.text.includes('-') === true;
+  return hasDateRange || !normalizeCron(words.slice(0, 5), end, seed).ok ? null : last;
+}
 
 /** Returns the possible interpretations of an expression. There are none if the number of fields fits no dialect. */
 function interpretationsOf(words: readonly ScheduleToken[]): readonly Interpretation[] {
@@ -132,7 +146,8 @@ function validateInterpretation(
 }
 
 /** Formats a weekday field with names, such as `MON-FRI`, `FRIL` or `FRI#2`. */
-function formatWeekdayNames(weekdays: string): string {
+function formatWeekdayNames(field: string): string {
+  const [plus, weekdays] = splitPlus(field);
   const values = expandCronField(DAY_OF_WEEK_RULE, weekdays);
   const named = (day: number): string => WEEKDAY_ABBREVIATIONS[day] ?? '';
   const days = values.filter((value) => typeof value === 'number').sort((one, other) => one - other);
@@ -140,7 +155,8 @@ function formatWeekdayNames(weekdays: string): string {
     first === last ? named(first) : `${named(first)}-${named(last)}`,
   );
   const others = values.filter((value) => typeof value === 'string').sort();
-  return [...runs, ...others.map((value) => value.replace(/^[0-9]/, (day) => named(Number(day))))].join(',');
+  const items = [...runs, ...others.map((value) => value.replace(/^[0-9]/, (day) => named(Number(day))))];
+  return `${plus}${items.join(',')}`;
 }
 
 function refuseAmbiguousWeekdays(

@@ -7,6 +7,7 @@ import {
   DAY_OF_WEEK_RULE,
   expandCronField,
   MONTH_RULE,
+  splitPlus,
 } from './cron-fields.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseFailure, type ScheduleParseResult } from './errors.ts';
 import { maxDaysInMonth } from './gregorian.ts';
@@ -50,7 +51,8 @@ export function normalizeCron(
   for (const [index, rule] of rules.entries()) {
     const word = words[index];
     if (word === undefined) return refuseFieldCount(words, end, seed);
-    const field = normalizeField(rule, word, seed);
+    const field =
+      rule === DAY_OF_WEEK_RULE ? normalizeWeekdays(word, fields[3] ?? '', seed) : normalizeField(rule, word, seed);
     if (!field.ok) return detectPastedCommand(words, end, seed) ?? field;
     fields.push(field.value);
   }
@@ -73,6 +75,19 @@ export function refuseImpossibleDate(dayOfMonthAt: number): ScheduleParseResult<
     dayOfMonthAt,
     'This schedule never fires: the given months never have such a day.',
   );
+}
+
+/** Parses the day of the week. Beside a star, both day fields must match anyway, so a `+` is dropped there. */
+function normalizeWeekdays(word: ScheduleToken, days: string, seed: string): ScheduleParseResult<string> {
+  const [plus, text] = splitPlus(word.text);
+  const start = word.start + plus.length;
+  if (text === '' || text.includes('+')) {
+    const message = `${quoteInput(word.text)} is invalid: "+" stands once, directly before the days of the week, as in +MON,WED`;
+    return refuseAt(start + text.indexOf('+'), message);
+  }
+  const weekdays = normalizeField(DAY_OF_WEEK_RULE, { text, start }, seed);
+  if (!weekdays.ok || days.startsWith('*') || weekdays.value.startsWith('*')) return weekdays;
+  return ok(`${plus}${weekdays.value}`);
 }
 
 /** Parses a field and removes repeated values, so that each value appears only once in the list. */
@@ -149,6 +164,16 @@ export function refuseRecurringPhrase(words: readonly ScheduleToken[], end: numb
   const fixes = [...suggestShorthandFixes(words, end), ...suggestRecurringFixes(words, end)];
   const message = `A schedule cannot be written in words.${RECURRING_HINT}`;
   return refuseSchedule('schedule_field_count', first.start, message, ...fixes);
+}
+
+/** Rejects a recurrence rule of iCalendar (RFC 5545), such as `RRULE:FREQ=WEEKLY`. Returns null for any other input. */
+export function refuseRecurrenceRule(text: string): ScheduleParseResult<never> | null {
+  const position = text.search(/\b(?:RRULE:|FREQ=)/i);
+  if (position === -1) return null;
+  const message =
+    'A schedule cannot be an RRULE of iCalendar. For every other week, write an interval such as "@every 2w", with starts_at as its first day. ' +
+    'For the second Tuesday of the month, use "#", as in "0 9 * * TUE#2".';
+  return refuseSchedule('schedule_field_count', position, message);
 }
 
 function refuseFieldCount(words: readonly ScheduleToken[], end: number, seed: string): ScheduleParseResult<never> {
@@ -319,7 +344,7 @@ function parseSpecialDate(base: string, start: number): ScheduleParseResult<stri
   return refuseAt(start + base.search(/[0-9]/), `${message}: ${DAY_OF_MONTH_RULE.range}`);
 }
 
-/** Parses `5#2`, the second Friday of the month. */
+/** Parses `5#2`, the second Friday of the month, and `5#L`, which is another way to write `5L`. */
 function parseOrdinal(field: FieldContext, base: string, start: number, mark: number): ScheduleParseResult<string> {
   const { rule } = field;
   if (rule !== DAY_OF_WEEK_RULE) {
@@ -334,8 +359,9 @@ function parseOrdinal(field: FieldContext, base: string, start: number, mark: nu
   const day = hash === null ? parseValue(rule, dayText, start) : ok(hashValue(field, hash.value));
   if (!day.ok) return day;
   const ordinal = base.slice(mark + 1);
+  if (/^L$/i.test(ordinal)) return ok(`${day.value % 7}L`);
   if (!/^[1-5]$/.test(ordinal)) {
-    const message = `${quoteInput(base)} is invalid: "#" must be followed by a number from 1 to 5, as in 5#2 for the second Friday`;
+    const message = `${quoteInput(base)} is invalid: "#" must be followed by a number from 1 to 5 or by L, as in 5#2 for the second Friday`;
     return refuseAt(start + mark + 1, message);
   }
   return ok(`${day.value % 7}#${ordinal}`);

@@ -92,6 +92,14 @@ export const CRON_FIELD_RULES: readonly CronFieldRule[] = [
   DAY_OF_WEEK_RULE,
 ];
 
+/**
+ * Splits a leading `+` off the day of the week. With it, a day must match both day fields instead of either (version
+ * 1.4 of the Open Cron Pattern Specification).
+ */
+export function splitPlus(field: string): readonly [plus: '+' | '', weekdays: string] {
+  return field.startsWith('+') ? ['+', field.slice(1)] : ['', field];
+}
+
 /** A number, or one of `L`, `L-3`, `15W`, `LW`, `L-3W`, `5L` and `5#2` as text. */
 export type CronValue = number | string;
 

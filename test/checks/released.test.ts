@@ -14,6 +14,7 @@ import { checkLargeResults, WHOLE_RUNS_RELEASE } from './released/large-results.
 import { checkMaskedAlerts, UNMARKED_NOTIFICATIONS_RELEASE } from './released/masked-alerts.ts';
 import { describeWithReleases, testRollingUpgrade } from './released/release-suite.ts';
 import { checkUpgradeInTokenOutage, UNTYPED_CAUSES_RELEASE } from './released/token-outage.ts';
+import { checkWeekdayModifiers, LEVEL_17_RELEASE } from './released/weekday-modifiers.ts';
 
 describeWithReleases('compatibility with released versions', (workspace) => {
   const { createDirectory, checkoutOf, upgradeFrom } = workspace;
@@ -52,6 +53,9 @@ describeWithReleases('compatibility with released versions', (workspace) => {
 
   test(`an upgrade from ${UNTYPED_CAUSES_RELEASE} during a token outage loses no run and no waiting alert`, (t) =>
     checkUpgradeInTokenOutage(t, upgradeFrom(UNTYPED_CAUSES_RELEASE)));
+
+  test(`"+" and "#L" are refused until the last ${LEVEL_17_RELEASE} member is upgraded`, () =>
+    checkWeekdayModifiers(upgradeFrom(LEVEL_17_RELEASE)));
 
   for (const previous of RELEASED_VERSIONS.slice(-1)) testRollingUpgrade(workspace, previous);
 });

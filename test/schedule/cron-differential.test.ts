@@ -50,6 +50,14 @@ const BUILT_IN_TEXT = `
 0 2 13 * FRI
 0 0 */3 * 0
 0 0 29 2 *
+0 9 12-18 * +SAT
+30 2 25-31 3,10 +SUN
+0 0 13 * +5
+*/20 0-3 1-7,22-31 * +FRI-SUN
+0 9 1-20 * +MON#3
+0 0 * * FRI#L
+30 2 * * SUN#L
+0 1 25-28 * +6#L
 */30 30 1,2,3 * * *
 0 0 2 ? * SAT *
 cron(30 1 ? * 1 *)
@@ -156,7 +164,12 @@ describe(`${LINES.length} cron expressions over ${YEARS} years`, () => {
       let compared = 0;
       for (const [line, schedule] of schedules) {
         if (schedule === null || differsInCroner(schedule)) continue;
-        const cron = new Cron(schedule.fields, { timezone, sloppyRanges: true, paused: true });
+        // The fields have `5L` for `5#L`, so croner gets the original text of such an expression.
+        const cron = new Cron(line.includes('#L') ? line : schedule.fields, {
+          timezone,
+          sloppyRanges: true,
+          paused: true,
+        });
         // If an expression has several hours, croner drops a fixed time that DST skips, and fires twice for a repeated
         // one. It also drops a time that is skipped right before midnight, as in Nuuk.
         const isFixed = !schedule.fields.split(' ', 3).some((field) => /^\*|^\d+\//.test(field));

@@ -56,7 +56,7 @@ function isDate(item: string, year: number, month: number, day: number): boolean
 
 function isWeekday(item: string, sundayIs: 0 | 1, year: number, month: number, day: number): boolean {
   const weekday = weekdayOf(year, month, day);
-  const [, name = '', mark, which] = /^([^#]*?)(?:(#)(\d)|L)$/i.exec(item) ?? [];
+  const [, name = '', mark, which] = /^([^#]*?)(?:(#)(\d)|#?L)$/i.exec(item) ?? [];
   if (name !== '') {
     const named = DAYS.indexOf(name.slice(0, 3).toUpperCase());
     if ((named < 0 ? (Number(name) - sundayIs) % 7 : named) !== weekday) return false;
@@ -86,7 +86,8 @@ export function parseNaiveCron(fields: readonly string[], sundayIs: 0 | 1 = 0): 
     fields.length === 5 ? ['0', ...fields] : fields;
   const monthNumbers = valuesOf(months, 1, 12, MONTHS);
   const dateItems = dates.split(',');
-  const weekdayItems = weekdays.split(',');
+  const weekdayItems = weekdays.replace(/^\+/, '').split(',');
+  const needsBoth = isOpen(dates) || isOpen(weekdays) || weekdays.startsWith('+');
   return {
     seconds: valuesOf(second, 0, 59),
     minutes: valuesOf(minute, 0, 59),
@@ -96,7 +97,7 @@ export function parseNaiveCron(fields: readonly string[], sundayIs: 0 | 1 = 0): 
       if (!monthNumbers.includes(month)) return false;
       const byDate = dateItems.some((item) => isDate(item, year, month, day));
       const byWeekday = weekdayItems.some((item) => isWeekday(item, sundayIs, year, month, day));
-      return isOpen(dates) || isOpen(weekdays) ? byDate && byWeekday : byDate || byWeekday;
+      return needsBoth ? byDate && byWeekday : byDate || byWeekday;
     },
   };
 }

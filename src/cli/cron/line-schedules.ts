@@ -142,8 +142,10 @@ function isFromFile({ description }: Task, path: string): boolean {
   return escapeControlCharacters(path).endsWith(pathEnd);
 }
 
+/** No fallback helps a line whose schedule is refused, and trying one would change the settings of the next lines. */
 const isRefusedField = (error: unknown, field: RegExp): error is XcronError =>
   error instanceof XcronError &&
+  !error.errors.some(({ path }) => path === '/schedule') &&
   (error.code === 'feature_level_too_low' || error.errors.some(({ path }) => field.test(path)));
 
 /** Unlike an upsert, this never replaces what a runner with another file has just created. */

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { ok, type Result } from '../../lib/base/result.ts';
 import { nextFireMs } from '../../schedule/next-fire.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
+import { listScheduleWarnings } from '../../schedule/schedule-warnings.ts';
 import { collectHints } from '../import/crontab-parser.ts';
 import { detectUserColumn } from '../import/crontab-users.ts';
 import type { LineDiagnostic } from '../import/import-entry.ts';
@@ -98,6 +99,7 @@ function checkEntries(
     const isDisabled = parsed?.ok === false && parsed.error.code === 'schedule_never_fires';
     if (parsed?.ok === false) (isDisabled ? warnings : errors).push({ line, reason: parsed.error.message });
     else if (hasFailingCondition(entry.command)) warnings.push({ line, reason: FAILING_CONDITION_MESSAGE });
+    if (parsed?.ok) warnings.push(...listScheduleWarnings(parsed.value).map((reason) => ({ line, reason })));
     const account = user === null || parsed?.ok === false ? ok(null) : findAccount(user);
     if (!account.ok) errors.push({ line, reason: account.error });
     return { ...entry, path, account: account.ok ? account.value : null, isDisabled };

@@ -381,11 +381,11 @@ const isHeaderRow = (row: string): boolean =>
   /^["']?(?:minute|min|schedule|cron)["']?\s*[;,\t]/i.test(row) && /command|cmd|job/i.test(row);
 
 const FIELD =
-  /^(?:[0-9*?~#,/-]|H(?:\([0-9-]+\))?|L|W|SUN|MON|TUE|WED|THU|FRI|SAT|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)+$/i;
+  /^\+?(?:[0-9*?~#,/-]|H(?:\([0-9-]+\))?|L|W|SUN|MON|TUE|WED|THU|FRI|SAT|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)+$/i;
 
 /** Whether a word is a schedule field and not a command that resembles one, such as `w` or `mon`. */
 const isUnambiguousField = (word: string): boolean =>
-  FIELD.test(word) && (/[0-9*?]/.test(word) || /^(?:SUN|MON|TUE|WED|THU|FRI|SAT)/.test(word));
+  FIELD.test(word) && (/[0-9*?]/.test(word) || /^(?:\+|SUN|MON|TUE|WED|THU|FRI|SAT)/.test(word));
 
 function beginsWithFields(line: string): boolean {
   const words = line.trim().split(/\s+/, 5);

@@ -5,6 +5,7 @@ import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { createDstComparer, type SchedulerDialect } from '../../schedule/dialect-differences.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
+import { listScheduleWarnings } from '../../schedule/schedule-warnings.ts';
 import { listPlaceholderWarnings } from '../../tasks/callbacks/literal-placeholders.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
@@ -171,9 +172,7 @@ async function importSource(
   const rejectedLines = new Set(refused.map(({ line }) => line));
   const created = plan.missing.filter(({ line }) => !rejectedLines.has(line));
   const differences = stopped === null ? findScheduleDifferences(created, parsed.system) : [];
-  const warnings = created.flatMap(({ line, job }) =>
-    listPlaceholderWarnings({ callback: { url, body: serializeJob(job) } }).map((reason) => ({ line, reason })),
-  );
+  const warnings = created.flatMap((line) => findLineWarnings(line, url));
   return {
     ...result,
     warnings,
@@ -223,6 +222,18 @@ function defaultSetName(file: string, kind: ImportFile['kind'] = 'crontab'): str
   if (source.length <= SET_CHARS_MAX) return source;
   const end = source.slice(HASH_CHARS + 1 - SET_CHARS_MAX).toWellFormed();
   return `${hash('sha256', source, 'hex').slice(0, HASH_CHARS)}…${end}`;
+}
+
+function findLineWarnings(
+  { line, job, timezone = 'UTC', dst, key }: ImportLine,
+  url: string,
+): readonly LineDiagnostic[] {
+  const parsed = parseSchedule(job.schedule, { timezone, dst, nowMs: Date.now(), seed: key });
+  const reasons = [
+    ...(parsed.ok ? listScheduleWarnings(parsed.value) : []),
+    ...listPlaceholderWarnings({ callback: { url, body: serializeJob(job) } }),
+  ];
+  return reasons.map((reason) => ({ line, reason }));
 }
 
 /**

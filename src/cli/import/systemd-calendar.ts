@@ -62,11 +62,6 @@ function convertExpression(event: string, timezone: string | null): Result<Conve
   if (years.text !== '*')
     return refused(`a schedule cannot contain a year, such as ${year}: for a single run, use "xcron task create"`);
   const days = toDayFields(dates, isFromEnd, weekdays);
-  if (days === null) {
-    return refused(
-      `xcron cannot express ${weekdaySpec} on specific dates, unless they select the first to fifth, or the last, such weekday of a month`,
-    );
-  }
   const line = [minutes.text, hours.text, days.dates, months.text, days.weekdays];
   if (seconds.text !== '0') line.unshift(seconds.text);
   return ok({ schedule: line.join(' '), timezone });
@@ -122,27 +117,37 @@ function parseWeekdays(weekdaySpec: string): readonly number[] | null {
 const WEEKDAY_ABBREVIATIONS = WEEKDAY_NAMES.slice(1).map((name) => name.toLowerCase().slice(0, 3));
 
 /**
- * Returns the day-of-month and day-of-week fields, or null if cron cannot express the combination. In systemd a day
- * must match both, whereas in cron either is enough unless one of the fields starts with `*`.
+ * Returns the day-of-month and day-of-week fields. In systemd a day must match both. In cron either is enough, unless
+ * one of them starts with `*`, or the second with `+`.
  */
 function toDayFields(
-  { text, values }: Component,
+  dates: Component,
   isFromEnd: boolean,
   weekdays: readonly number[],
-): { readonly dates: string; readonly weekdays: string } | null {
-  const ranges = toConsecutiveRanges(weekdays).map(([first, last]) =>
-    first === last ? `${first}` : `${first}-${last}`,
-  );
-  if (text === '*' || (text.startsWith('*') && !isFromEnd)) return { dates: text, weekdays: ranges.join() || '*' };
-  if (weekdays.length === 0) {
-    const fromEnd = values.map((value) => (value === 1 ? 'L' : `L-${value - 1}`));
-    return { dates: isFromEnd ? fromEnd.join() : text, weekdays: '*' };
-  }
+): { readonly dates: string; readonly weekdays: string } {
+  const { text, values } = dates;
+  if (text === '*' || (text.startsWith('*') && !isFromEnd))
+    return { dates: text, weekdays: formatWeekdays(weekdays, String) || '*' };
+  const cronDates = isFromEnd ? values.map((value) => (value === 1 ? 'L' : `L-${value - 1}`)).join() : text;
+  if (weekdays.length === 0) return { dates: cronDates, weekdays: '*' };
+  const numbered = toNumberedWeekdays(dates, isFromEnd, weekdays);
+  if (numbered !== null) return { dates: '*', weekdays: numbered };
+  // A number after `+` could be mistaken for a UTC offset.
+  const nameOf = (day: number): string => WEEKDAY_ABBREVIATIONS[day - 1]?.toUpperCase() ?? '';
+  return { dates: cronDates, weekdays: `+${formatWeekdays(weekdays, nameOf)}` };
+}
+
+const formatWeekdays = (weekdays: readonly number[], format: (day: number) => string): string =>
+  toConsecutiveRanges(weekdays)
+    .map(([first, last]) => (first === last ? format(first) : `${format(first)}-${format(last)}`))
+    .join();
+
+/** Returns a field such as `1#2` or `1L` if the dates are whole weeks of the month, and otherwise null. */
+function toNumberedWeekdays({ values }: Component, isFromEnd: boolean, weekdays: readonly number[]): string | null {
   const withSuffix = (suffix: string): string => weekdays.map((day) => `${day % 7}${suffix}`).join();
-  if (isFromEnd) return values.join() === '1,2,3,4,5,6,7' ? { dates: '*', weekdays: withSuffix('L') } : null;
+  if (isFromEnd) return values.join() === '1,2,3,4,5,6,7' ? withSuffix('L') : null;
   const weeks = [1, 2, 3, 4, 5].filter((week) => values.includes(week * 7 - 6));
   const inWeeks = weeks.flatMap((week) => [0, 1, 2, 3, 4, 5, 6].map((day) => week * 7 - 6 + day));
-  return inWeeks.filter((day) => day <= 31).join() === values.join()
-    ? { dates: '*', weekdays: weeks.map((week) => withSuffix(`#${week}`)).join() }
-    : null;
+  const isWholeWeeks = inWeeks.filter((day) => day <= 31).join() === values.join();
+  return isWholeWeeks ? weeks.map((week) => withSuffix(`#${week}`)).join() : null;
 }

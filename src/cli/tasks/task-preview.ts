@@ -3,6 +3,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { formatCells, printLines } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import { printWriteEffects } from '../client/write-effects.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';
 
@@ -37,6 +38,7 @@ export async function previewSchedule(
   const { text, note, next = [] } = response.json;
   if (text) printLines(terminal, [text]);
   if (note) terminal.err(escapeControlCharacters(note));
+  printWriteEffects(terminal, response.json, null);
   const rows = next.map((fire) => [fire.at, fire.local, fire.note]);
   if (rows.length === 0) terminal.err('the schedule never fires again');
   else printLines(terminal, formatCells(['AT', 'LOCAL', ''], rows, terminal.width));

@@ -1,4 +1,5 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import type { Schedule } from '../../schedule/types.ts';
 import { isMailUrl } from '../callbacks/mail-url.ts';
 import { parseWorkerTarget } from '../callbacks/receiver.ts';
 import { downgradeTraceContext } from '../callbacks/trace-context.ts';
@@ -158,6 +159,19 @@ const isExtendedUrl = (url: string | null = null): boolean =>
 /** An older member cannot compute the times of `15W`, `L-3` and a list of days such as `1#1,1#3`. */
 const usesExtendedCronSyntax = ({ schedule = '' }: Partial<TaskDraft>): boolean =>
   /[0-9L]W\b|L-[0-9]|#\S*,|,\S*#/i.test(schedule);
+
+/** Matches `+SAT` and `FRI#L`, except in a comment line above the expression. */
+const WEEKDAY_MODIFIER = /^(?!\s*#).*(?:\s\+|#L)/im;
+
+/** This gate needs the parsed schedule, because a timestamp can contain `+` too. */
+export function checkScheduleLevel(schedule: Schedule, level: number): Result<never, Refusal> | null {
+  if (level >= FEATURE_LEVELS.weekdayModifiers || schedule.kind !== 'cron') return null;
+  // The parser also accepts full-width characters.
+  if (!schedule.fields.includes('+') && !WEEKDAY_MODIFIER.test(schedule.format.normalize('NFKC'))) return null;
+  const message =
+    'a member of the cluster still runs a version without "+" and "#L" in the day of the week: finish the upgrade first';
+  return refused(createRefusal('feature_level_too_low', message, '/schedule'));
+}
 
 const hasOptionsBesidesUrl = (call: object | null | undefined): boolean => Object.keys(call ?? {}).length > 1;
 

@@ -1,4 +1,5 @@
 import type { Preview, Task } from '../api/responses.ts';
+import { Alert } from '../components/alert.tsx';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { Timestamp } from '../components/timestamp.tsx';
 import { dependsOnZone, parseOneOffScheduleMs } from './schedule-text.ts';
@@ -50,6 +51,11 @@ export function SchedulePreview({ preview, schedule }: SchedulePreviewProps) {
     <div class="preview">
       <p>{preview.text}</p>
       {preview.note === undefined ? null : <p class="small quiet">{preview.note}</p>}
+      {preview.warnings?.map((warning) => (
+        <Alert key={warning} kind="warn" title="This may not be what you mean">
+          {`${warning.charAt(0).toUpperCase()}${warning.slice(1)}.`}
+        </Alert>
+      ))}
       {preview.next.length === 0 ? (
         <p class="quiet">This schedule never fires again.</p>
       ) : (

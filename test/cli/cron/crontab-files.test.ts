@@ -30,6 +30,13 @@ function open(t: TestContext, contents: Record<string, string>, ...names: readon
   };
 }
 
+test('a crontab can use "+" and "#L", and a line that probably needs "+" gets a warning', (t) => {
+  const text = '0 9 12-18 * +Saturday one\n0 9 * * FRI#L two\n0 19 1-7 * 3 three\n';
+  const { commands, messages } = open(t, { a: text }, 'a');
+  assert.deepEqual(commands(), ['one', 'two', 'three']);
+  assert.match(messages.join('\n'), /^[^\n]*a:3[^\n]*write "0 19 1-7 \* \+3"$/);
+});
+
 test('a changed file is reloaded once it has been unchanged for two checks', (t) => {
   const { files, write, commands, checkThrice } = open(t, { a: '@daily one\n' }, 'a');
   assert.deepEqual(checkThrice(), [false, false, false]);

@@ -27,6 +27,14 @@ describe('parseCrontabFile', () => {
       { line: 4, timezone: null, schedule: '@reboot', command: 'start' },
     ]);
   });
+  test('"+" and "#L" are part of the day of the week, also after seconds', () => {
+    const schedules = ['0 9 12-18 * +SAT', '0 9 * * fri#l', '30 0 9 12-18 * +sat', '30 0 9 * * FRI#L'];
+    const tasks = parseTasks(schedules.map((schedule) => `${schedule} reboot`).join('\n'));
+    assert.deepEqual(
+      tasks.map(({ schedule, command }) => [schedule, command]),
+      schedules.map((schedule) => [schedule, 'reboot']),
+    );
+  });
   test('the crontab parser skips comments, empty lines and a byte order mark, and accepts CRLF', () => {
     const { tasks, refused } = parseCrontabFile('\uFEFF# head\r\n\r\n   \r\n  # more\r\n* * * * * a\r\n');
     assert.deepEqual([tasks.length, tasks[0]?.line, tasks[0]?.command, refused.length], [1, 5, 'a', 0]);

@@ -304,3 +304,11 @@ describe('task import', () => {
     }
   });
 });
+
+test('the import warns of a line that probably needs "+"', async (t) => {
+  const node = await startKeyTrackingNode(t);
+  const file = join(createTemporaryDirectory(t), 'crontab');
+  writeFileSync(file, 'CRON_TZ=UTC\n0 4 1,15 * 5 one\n0 19 1-7 * 3 two\n');
+  const { out, err } = await runCliInProcess(['task', 'import', file, ...URL_FLAG, '--server', node.url]);
+  assert.deepEqual(`${out}\n${err}`.match(/write "[^"]*"/g), ['write "0 19 1-7 * +3"']);
+});

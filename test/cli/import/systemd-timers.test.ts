@@ -56,7 +56,6 @@ describe('importing systemd timers', () => {
   test('unsupported systemd timer triggers are rejected with their line, or ignored if the timer also has a recurring one', () => {
     assert.match(parseErrors('[Timer]\nOnBootSec=5min')[0] ?? '', /^2: OnBootSec=5min: this is not a schedule/);
     assert.match(parseErrors('[Timer]\nOnUnitInactiveSec=1h')[0] ?? '', /^2: .*use OnUnitActiveSec/);
-    assert.match(parseErrors('[Timer]\nOnCalendar=Fri *-*-13')[0] ?? '', /^2: .*cannot express Fri on specific dates/);
     assert.match(parseErrors('[Timer]\nPersistent=true')[0] ?? '', /^1: this timer has no OnCalendar=/);
     assert.match(
       parseErrors('[Timer]\nOnCalendar=daily', '')[0] ?? '',
@@ -90,6 +89,10 @@ describe('converting systemd calendar events to schedules', () => {
     ['Mon *-05~07/1', '0 0 * 5 1L'],
     ['Mon,Wed *-*-8..14 3:00', '0 3 * * 1#2,3#2'],
     ['Sun *-*-1/2', '0 0 */2 * 7'],
+    ['Sat *-*-12..18 9:00', '0 9 12-18 * +SAT'],
+    ['Fri *-*-13', '0 0 13 * +FRI'],
+    ['Mon..Wed,Sat,Sun *-*-1 9:00:30', '30 0 9 1 * +MON-WED,SAT-SUN'],
+    ['Mon..Fri *-*~1..3', '0 0 L,L-1,L-2 * +MON-FRI'],
     ['8..18/2:30', '30 8-18/2 * * *'],
   ] as const;
   for (const [event, schedule] of lines)

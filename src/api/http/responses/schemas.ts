@@ -509,6 +509,11 @@ export const previewSchema = closedObject({
   note: Type.Optional(
     Type.String({ description: 'A note that applies to all of these times, or the reason why there are none.' }),
   ),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'The warnings that saving this schedule would return. Absent if there are none.',
+    }),
+  ),
 });
 
 export const healthSchema = closedObject({

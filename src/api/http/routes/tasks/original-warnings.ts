@@ -1,4 +1,5 @@
 import { toSingleLine } from '../../../../lib/text/untrusted-text.ts';
+import { listScheduleWarnings } from '../../../../schedule/schedule-warnings.ts';
 import type { Task } from '../../../../tasks/task.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
 
@@ -29,5 +30,6 @@ export function listRequestWarnings(json: JsonBody, created: Task | undefined): 
   const asksForOneRun = Number((json.value as { readonly type?: unknown }).type) === 2;
   if (asksForOneRun && created !== undefined && created.definition.schedule.kind !== 'once')
     warnings.push(REPEATS_WARNING);
+  if (created !== undefined) warnings.push(...listScheduleWarnings(created.definition.schedule));
   return warnings;
 }

@@ -8,6 +8,7 @@ import {
   describeMaxJitter,
   describeRestrictions,
 } from '../../../../schedule/preview.ts';
+import { listScheduleWarnings } from '../../../../schedule/schedule-warnings.ts';
 import type { Schedule } from '../../../../schedule/types.ts';
 import type { Refusal, TaskDraft } from '../../../../tasks/decide/command.ts';
 import {
@@ -258,7 +259,9 @@ function jitterNotes(schedule: Schedule, atMs: number): readonly string[] {
   return note === null ? [] : [note];
 }
 
-type Timing = Required<Pick<JsonOf<typeof previewSchema>, 'text' | 'kind' | 'timezone'>>;
+type Timing = Required<Pick<JsonOf<typeof previewSchema>, 'text' | 'kind' | 'timezone'>> & {
+  readonly warnings?: readonly string[];
+};
 
 function describeTiming(
   { definition: { schedule, maxRuns } }: Task,
@@ -269,10 +272,12 @@ function describeTiming(
     maxRuns === undefined || schedule.kind === 'once'
       ? ''
       : `, ${maxRuns === 1 ? 'one run' : `${maxRuns} runs`} in all`;
+  const warnings = listScheduleWarnings(schedule);
   return {
     text: `${describeSchedule(schedule)}${describeRestrictions(schedule, missingCalendars)}${runs}`,
     kind: schedule.kind === 'once' ? 'once' : 'recurring',
     timezone: getScheduleTimeZone(schedule) ?? defaultZone,
+    ...(warnings.length === 0 ? {} : { warnings }),
   };
 }
 

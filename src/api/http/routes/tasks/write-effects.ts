@@ -1,6 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { ReadOutcome } from '../../../../node/rpc/outcomes.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../../../node/scheduler/schedule-planner.ts';
+import { listScheduleWarnings, mayHaveScheduleWarnings } from '../../../../schedule/schedule-warnings.ts';
 import { listPlaceholderWarnings } from '../../../../tasks/callbacks/literal-placeholders.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { buildDefinition, parseDraftSchedule } from '../../../../tasks/decide/decide.ts';
@@ -34,14 +35,18 @@ export function addWriteEffects(
 
 function findWarnings(definition: TaskDefinition, { node, clock, defaults }: ApiContext): WriteEffects {
   const hasDefaultFailureUrl = defaults.notifications?.failureUrl != null;
-  const warnings = listTaskWarnings(definition, { nowMs: clock.nowMs(), planner: node.planner, hasDefaultFailureUrl });
+  const warnings = [
+    ...listScheduleWarnings(definition.schedule),
+    ...listTaskWarnings(definition, { nowMs: clock.nowMs(), planner: node.planner, hasDefaultFailureUrl }),
+  ];
   return warnings.length === 0 ? {} : { warnings };
 }
 
 /** Finds the warnings for a task of a bulk write, whose outcome does not include the task. */
 export function findDraftWarnings(draft: TaskDraft, taskId: TaskId | null, context: ApiContext): WriteEffects {
   // Most tasks cannot have a warning, so their schedules are not parsed again.
-  if (draft.expect == null && draft.misfire !== 'all' && listPlaceholderWarnings(draft).length === 0) return {};
+  const hasRiskySettings = draft.expect != null || draft.misfire === 'all' || mayHaveScheduleWarnings(draft.schedule);
+  if (!hasRiskySettings && listPlaceholderWarnings(draft).length === 0) return {};
   const parsing = { nowMs: context.clock.nowMs(), planner: context.node.planner, level: ENTRY_VERSION };
   // A dry run has no task id, which only seeds `H` and jitter.
   const schedule = parseDraftSchedule(draft, taskId ?? ('1' as TaskId), parsing);
