@@ -1,12 +1,16 @@
 import type { TaskDraft } from '../../tasks/decide/command.ts';
 import { mayBeFollowUp } from '../../tasks/decide/put.ts';
-import { type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
+import { type Attempt, type Execution, hasOpenAttempt } from '../../tasks/execution.ts';
+import { classifyTargetFailure } from '../../tasks/retries/outage.ts';
 import { isFutureRun } from '../../tasks/runs/preclaim.ts';
 import type { Task } from '../../tasks/task.ts';
 import { formatAttemptKey } from '../delivery/in-flight-attempts.ts';
 import type { MemberActorReader } from '../observability/member-actors.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
+
+/** How long a handler is assumed to keep working on an attempt that xcron has given up. */
+const ABANDONED_HANDLER_MS_MAX = 600_000;
 
 interface FollowUpSources extends Pick<NodeContext, 'projection' | 'clock'> {
   readonly scheduler: Pick<Scheduler, 'status'>;
@@ -22,7 +26,23 @@ export async function isFollowUp(sources: FollowUpSources, draft: TaskDraft, tas
   if (run === undefined) return false;
   // The run may have ended since the task was read.
   if (run.state === 'running' || run.state === 'succeeded') return true;
-  return hasOpenAttempt(run) && !isFutureRun(run, sources.clock.nowMs()) && !(await waitsAtSender(sources, run));
+  const nowMs = sources.clock.nowMs();
+  // Another URL before a retry more likely corrects the URL that has failed.
+  const hasSameUrl = draft.callback.url === task.definition.callback.url;
+  if (hasSameUrl && run.attempts.some((attempt) => mayStillBeHandled(attempt, run, nowMs))) return true;
+  return hasOpenAttempt(run) && !isFutureRun(run, nowMs) && !(await waitsAtSender(sources, run));
+}
+
+/**
+ * A handler keeps working after its sender has failed or stopped waiting, and may then ask for its follow-up. As a
+ * correction, the new body would arrive with the old run's id, and the handler would discard it as a duplicate.
+ */
+function mayStillBeHandled(attempt: Attempt, { scheduledAtMs }: Execution, nowMs: number): boolean {
+  const { result, error, endedAtMs } = attempt;
+  // A preclaim that ended before its due time was not sent.
+  if (endedAtMs === null || endedAtMs < scheduledAtMs || nowMs - endedAtMs > ABANDONED_HANDLER_MS_MAX) return false;
+  const isAbandoned = result === 'lost' || error === 'node_lost' || error === 'job_silent';
+  return isAbandoned || classifyTargetFailure(attempt) === 'no_response';
 }
 
 /**
