@@ -23,7 +23,7 @@ const BUFFERED_BYTES_MAX = BYTES_PER_MIB;
 const SMALL_BODY_BYTES_MAX = 16_384;
 /** Enough for a result that exceeds its limit, even in UTF-16 with a byte order mark. */
 const RESULT_SOURCE_BYTES_MAX = 2 * (RESULT_BYTES_MAX + 4);
-/** A failed response is kept up to this size, for its end. */
+/** A failed response is kept up to this size, for its end and for an error before a deep stack. */
 const FAILURE_SOURCE_BYTES_MAX = HTML_SOURCE_BYTES_MAX;
 /** Large, because each outgrown buffer is garbage, whereas pages that are never written take no memory. */
 const GROWTH_FACTOR = 64;
@@ -70,10 +70,9 @@ export class BodyReader {
     this.#isHtml = isHtml(this.#contentType);
     const isBuffered = rule !== null && (rule.json !== undefined || this.#codings.length > 0);
     if (rule !== null && !isBuffered) this.#stream = new StreamCheck(rule, this.#contentType);
-    const htmlBytesMax = hasSuccessStatus && rule === null ? SUCCESS_HTML_SOURCE_BYTES_MAX : HTML_SOURCE_BYTES_MAX;
     this.#decodedBytesMax = Math.max(
-      this.#isHtml ? htmlBytesMax : RESPONSE_EXCERPT_BYTES_MAX,
-      hasSuccessStatus ? 0 : FAILURE_SOURCE_BYTES_MAX,
+      this.#isHtml ? SUCCESS_HTML_SOURCE_BYTES_MAX : RESPONSE_EXCERPT_BYTES_MAX,
+      hasSuccessStatus && rule === null ? 0 : FAILURE_SOURCE_BYTES_MAX,
       isResult ? RESULT_SOURCE_BYTES_MAX : 0,
       isBuffered ? BUFFERED_BYTES_MAX : 0,
     );
@@ -109,12 +108,13 @@ export class BodyReader {
     );
   }
 
-  /** A large error page takes 4 ms, and up to 80 ms with secrets. A failing target returns many at once. */
+  /** A large failed or rejected body takes 4 ms, and up to 80 ms with secrets. A failing target returns many at once. */
   #readInTurn(body: BodyBytes, isComplete: boolean): ResponseBody | Promise<ResponseBody> {
     const { hasSuccessStatus, checks, origin } = this.#options;
-    const isCostly =
-      !hasSuccessStatus && this.#isHtml && body.extent === 'whole' && body.bytes.length > SMALL_BODY_BYTES_MAX;
-    return isCostly ? checks.run(origin, async () => this.#read(body, isComplete)) : this.#read(body, isComplete);
+    const rejection = this.#check(body, isComplete);
+    const read = (): ResponseBody => this.#read(body, isComplete, rejection);
+    const isCostly = (!hasSuccessStatus || rejection !== null) && body.bytes.length > SMALL_BODY_BYTES_MAX;
+    return isCostly ? checks.run(origin, async () => read()) : read();
   }
 
   async #readBuffered(received: BodyBytes, isComplete: boolean): Promise<ResponseBody> {
@@ -131,9 +131,8 @@ export class BodyReader {
     });
   }
 
-  #read(body: BodyBytes, isComplete: boolean): ResponseBody {
-    const { rule, hasSuccessStatus, isResult, exposed } = this.#options;
-    const rejection = rule === null ? null : this.#check(rule, body, isComplete);
+  #read(body: BodyBytes, isComplete: boolean, rejection = this.#check(body, isComplete)): ResponseBody {
+    const { hasSuccessStatus, isResult, exposed } = this.#options;
     const isSuccess = hasSuccessStatus && rejection === null;
     const output = isSuccess && isResult ? this.#readResult(body) : null;
     if (isSuccess) return { text: this.#readStart(body, true), output, rejection };
@@ -146,7 +145,7 @@ export class BodyReader {
     const { exposed } = this.#options;
     if (bytes.length === 0) return { text: this.#readStart(body, false) };
     // Only the whole source of a page shows which part of its end is visible.
-    if (extent === 'whole' && bytes.length <= (this.#isHtml ? FAILURE_SOURCE_BYTES_MAX : SMALL_BODY_BYTES_MAX)) {
+    if (extent === 'whole' && bytes.length <= FAILURE_SOURCE_BYTES_MAX) {
       const text = this.#decode(bytes, true);
       return { text: this.#isHtml ? extractVisibleText(text, exposed, Infinity) : text };
     }
@@ -164,7 +163,10 @@ export class BodyReader {
     return exposed === null ? decoded : chooseRedactableText(decoded, bytes, exposed);
   }
 
-  #check(rule: SuccessRule, { bytes, extent }: BodyBytes, isComplete: boolean): Rejection | null {
+  /** Call it only once, because it finishes the stream's check. */
+  #check({ bytes, extent }: BodyBytes, isComplete: boolean): Rejection | null {
+    const { rule } = this.#options;
+    if (rule === null) return null;
     if (!isComplete) return rejectUnchecked(`exceeds ${this.#options.readBytesMax / BYTES_PER_MIB} MiB`);
     if (this.#stream !== null) return this.#stream.finish();
     if (extent === 'whole') return checkBody(rule, bytes, this.#contentType);

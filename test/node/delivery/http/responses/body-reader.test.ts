@@ -170,6 +170,26 @@ test('large bodies are checked in separate turns, and a small one does not wait 
   assert.deepEqual(order, ['small', 'first', 'end of turn', 'second']);
 });
 
+test('large rejected bodies get their excerpts in separate turns, and other bodies do not wait for them', async () => {
+  for (const type of ['text/html', 'text/plain'])
+    for (const bytes of [63_000, 200_000]) {
+      const order: string[] = [];
+      const check = async (name: string, body: string): Promise<void> => {
+        await read({ contains: ['done'] }, { 'content-type': type }, toUtf8(body));
+        order.push(name);
+      };
+      const page = 'Maintenance'.padEnd(bytes);
+      const first = check('first', page).then(() => process.nextTick(() => order.push('end of turn')));
+      await Promise.all([first, check('second', page), check('accepted', `${page}done`), check('small', 'No')]);
+      assert.deepEqual(order, ['accepted', 'small', 'first', 'end of turn', 'second'], `${type}, ${bytes} bytes`);
+    }
+});
+
+test('a rejected body that waits for its turn is checked only once', async () => {
+  const { ending } = await read({ contains: ['done'] }, {}, toUtf8(`${'.'.repeat(70_000)}no price`));
+  assert.match(ending ?? '', /^\.+no price$/);
+});
+
 test('an error at the end of a long page is found, and an endless page is not accepted', async (t) => {
   const page = Buffer.alloc(2_000_000, 'x');
   const failed = await receive(t, 200, 'text/html', [page, toUtf8('<b>Fatal error</b>')]);
