@@ -5,8 +5,9 @@ import {
   redactMessage,
 } from '../../../../tasks/callbacks/redact-secrets.ts';
 import { RESPONSE_EXCERPT_BYTES_MAX, truncateToBytes } from './response.ts';
+import { shortenStacks } from './stack-frames.ts';
 
-/** The end gets more room, because a stack often follows the error. */
+/** The end gets more room, because a stack often follows the error. The beginning gets what a short end leaves. */
 const START_SHARE = 0.4;
 const CHALLENGE_BYTES_MAX = 400;
 /** With less room, only the beginning of the body is kept. */
@@ -24,7 +25,7 @@ export interface BodyText {
 interface FailedResponse extends BodyText {
   /** The lines before the body. */
   readonly notes: readonly string[];
-  /** The `WWW-Authenticate` header of a 401, or else empty. */
+  /** The `WWW-Authenticate` header, if it can explain the status, or else empty. */
   readonly challenge: string;
   /** The beginning then has the error, and gets all the room. */
   readonly hasForbiddenText: boolean;
@@ -35,24 +36,30 @@ export function buildFailureExcerpt(response: FailedResponse, exposed: ExposedSe
   const { text, ending, hasForbiddenText } = response;
   const redact = (part: string): string => (exposed === null ? part : redactMessage(part, exposed));
   const notes = [...response.notes.map(redact), ...quoteChallenge(redact(response.challenge))];
-  const start = redact(text ?? '');
+  const redacted = redact(text ?? '');
+  const isWhole = ending === undefined;
+  // A stack would push the error out of a text that must be cut.
+  const keepsStacks = hasForbiddenText || (isWhole && fitsExcerpt(joinLines(...notes, redacted)));
+  const start = keepsStacks ? redacted : shortenStacks(redacted);
   const whole = joinLines(...notes, start);
   const last = ending ?? text ?? '';
   const losesEnd = exposed !== null && hasTooManyParts(last);
-  if (ending === undefined && !losesEnd && Buffer.byteLength(whole) <= RESPONSE_EXCERPT_BYTES_MAX) return whole || null;
+  if (isWhole && !losesEnd && fitsExcerpt(whole)) return whole || null;
 
   const bytesMax = RESPONSE_EXCERPT_BYTES_MAX - MARK_BYTES;
   const roomBytes = bytesMax - Buffer.byteLength(`${joinLines(...notes)}\n`);
   if (ending === '' || losesEnd || hasForbiddenText || roomBytes < BOTH_ENDS_BYTES_MIN)
     return joinLines(keepStart(whole, bytesMax), CUT_MARK);
-  const head = keepStart(start, Math.floor(roomBytes * START_SHARE));
-  const rest = ending === undefined ? start.slice(head.length) : redact(ending);
+  const end = isWhole ? start : shortenStacks(redact(ending));
+  const head = keepStart(start, Math.max(Math.floor(roomBytes * START_SHARE), roomBytes - Buffer.byteLength(end)));
+  const rest = isWhole ? start.slice(head.length) : end;
   return joinLines(...notes, head, CUT_MARK, keepEnd(rest.trim(), roomBytes - Buffer.byteLength(head)));
 }
 
+const fitsExcerpt = (text: string): boolean => Buffer.byteLength(text) <= RESPONSE_EXCERPT_BYTES_MAX;
 const joinLines = (...lines: readonly string[]): string => lines.filter((line) => line !== '').join('\n');
 
-/** A server may explain a 401 only in this header (RFC 6750 §3). */
+/** A server may explain its refusal only in this header (RFC 6750 §3). */
 function quoteChallenge(header: string): readonly string[] {
   const at = header.search(/(?<=^|[\s,])error(?:_description)?\s*=/i);
   if (at === -1) return [];

@@ -38,8 +38,11 @@ async function openReader(t: TestContext): Promise<(page: Page) => Promise<strin
   const sender = createTestSender(t, { secrets: { read: () => ok([current.secret ?? '']) } });
   return async (page) => {
     current = page;
-    const headers = page.secret ? { 'x-token': formatSecretReference('key') } : {};
-    const request = createCallbackRequest(target.url, {
+    const reference = formatSecretReference('key');
+    // A header cannot hold a line break.
+    const isInQuery = page.secret?.includes('\n');
+    const headers = page.secret && !isInQuery ? { 'x-token': reference } : {};
+    const request = createCallbackRequest(isInQuery ? `${target.url}?token=${reference}` : target.url, {
       headers,
       timeoutMs: 300_000,
       ...(page.rule && { successIf: page.rule }),
@@ -95,6 +98,102 @@ test('the excerpt and the alert have the beginning of a page, a mark and the fin
         }
 });
 
+const printFrames = (depth: number, format: (at: number) => string): string =>
+  Array.from({ length: depth }, (_, at) => `${format(at)}\n`).join('');
+const printPhpFrames = (depth: number): string =>
+  printFrames(depth, (at) => `#${at} /var/www/html/src/Importer.php(${at + 10}): App\\Importer->step()`);
+const printPhpStack = (depth: number): string => ERROR.replace(/#0.*\n#1/, `${printPhpFrames(depth)}#${depth}`);
+const NODE_FRAMES = [
+  'Importer.step (/srv/my shop/importer.js:7:11)',
+  'Array.map (<anonymous>)',
+  'new Importer (file:///srv/shop/importer.js:3:5)',
+  'Layer.handle [as handle_request] (/srv/shop/node_modules/express/lib/router/layer.js:95:5)',
+  'async Promise.all (index 0)',
+  'async file:///srv/shop/main.js:12:1',
+];
+/** Each has the message "no price", and about `depth` frames. */
+const STACKS: Readonly<Record<string, (depth: number) => string>> = {
+  PHP: printPhpStack,
+  'PHP with html_errors': (depth) =>
+    printPhpStack(depth).replaceAll('>', '&gt;').replace('Fatal error', '<br />\n<b>Fatal error</b>'),
+  Java: (depth) =>
+    'java.lang.IllegalStateException: no price\n' +
+    printFrames(depth, (at) => `\tat com.example.shop.Importer.step(Importer.java:${at})${at % 2 ? ' ~[a.jar]' : ''}`),
+  Tomcat: (depth) =>
+    'java.lang.IllegalStateException: no price\n' +
+    printFrames(depth, (at) => `\tcom.example.shop.Importer.step(${at % 4 ? 'Importer.java:7' : 'Native Method'})`),
+  '.NET': (depth) =>
+    'System.InvalidOperationException: no price\n' +
+    printFrames(depth, (at) =>
+      at % 3 === 1
+        ? '--- End of stack trace from previous location ---'
+        : `   at Shop.Importer.Step(Int32 id, String name) in C:\\My Shop\\Importer.cs:line ${at}`,
+    ),
+  Node: (depth) => `Error: no price\n${printFrames(depth, (at) => `    at ${NODE_FRAMES[at % NODE_FRAMES.length]}`)}`,
+};
+
+for (const [language, printStack] of Object.entries(STACKS))
+  test(`a stack of ${language} does not displace its error`, async (t) => {
+    const read = await openReader(t);
+    for (const kind of [{}, { rule }, { headers: HTML }, { rule, headers: HTML }])
+      for (const lines of [5, 20, 25, 40, 60])
+        for (const [depth, newline] of [
+          [10, '\n'],
+          [10, '\r\n'],
+          [600, '\n'],
+        ] as const) {
+          const body = (printLog(lines) + printStack(depth)).replaceAll('\n', newline);
+          const excerpt = await read({ ...kind, body });
+          assert.match(excerpt, /Imported product 0\s.*no price/s, JSON.stringify({ kind, lines, depth, excerpt }));
+        }
+  });
+
+test('a stack keeps its first and last frame, and all of them if the excerpt has room', async (t) => {
+  const read = await openReader(t);
+  const frames = printPhpFrames(10);
+  const fitting = `${'no price'.padEnd(1_023 - frames.length, '.')}\n${frames}`;
+  assert.equal(await read({ body: fitting }), fitting);
+  // The line that names the rule takes room too.
+  for (const page of [{ body: `.${fitting}` }, { body: fitting, rule }])
+    assert.match(await read(page), /no price\.+\n#0 .*\n\[…\]\n#9 .*\n$/);
+});
+
+test('a forbidden text in an inner frame stays in the excerpt', async (t) => {
+  const read = await openReader(t);
+  assert.match(await read({ body: printPhpFrames(30), rule: { notContains: ['php(11)'] } }), /\n#1 .*php\(11\)/);
+});
+
+test('the alert has the error before a shortened stack', async (t) => {
+  const read = await openReader(t);
+  const page = { body: printLog(25) + printPhpStack(10), rule, headers: HTML };
+  assert.match(alertOf(await read(page), page), /no price.*#0 .*\[…\] #10 \{main\}/);
+});
+
+test('stacks are shortened at both ends of a body that is too large to keep', async (t) => {
+  const read = await openReader(t);
+  for (const [language, printStack] of Object.entries(STACKS))
+    for (const headers of [{}, HTML])
+      for (const body of [printLog(6_000) + printStack(30), printLog(25) + printStack(3_000)])
+        assert.match(await read({ body, rule, headers }), /no price/, language);
+});
+
+test('lines that only begin like frames are kept', async (t) => {
+  const read = await openReader(t);
+  for (const line of [
+    'at least one product has no price',
+    '  at 10:00:05',
+    'at 10:00 the import failed (no price)',
+    'at noon (10:00:05)',
+    'at shop.example(eu) the price is missing',
+    'at last it failed in import.js:7:11',
+    '#12 failed: no price',
+    '#12 order(5): no price',
+  ]) {
+    const ending = `\n${line}`.repeat(5);
+    assert.ok((await read({ body: printLog(60) + ending })).endsWith(ending), line);
+  }
+});
+
 test('an excerpt ends with the mark if the end of the body is unknown', async (t) => {
   const read = await openReader(t);
   for (const page of [{ body: printLog(6_000) }, { body: 'a[truncated]'.repeat(20), secret: 'unused' }])
@@ -121,12 +220,13 @@ test('a long script or comment after the error does not displace it', async (t) 
     assert.match(await read({ body: `${printLog(100)}No price${hidden}`, headers: HTML }), /\nNo price$/);
 });
 
-test('only a failed 401 quotes the reason in WWW-Authenticate', async (t) => {
+test('only a failed 400, 401 or 403 quotes the reason in WWW-Authenticate', async (t) => {
   const read = await openReader(t);
   const reason = 'error="invalid_token", error_description="expired"';
   const headers = { 'www-authenticate': ['Basic realm="a"', `Bearer realm="${'a'.repeat(900)}", ${reason}`] };
   const page = { status: 401, body: '', headers };
-  assert.equal(await read(page), `WWW-Authenticate: ${reason}`);
+  for (const status of [400, 401, 403]) assert.equal(await read({ ...page, status }), `WWW-Authenticate: ${reason}`);
+  assert.equal(await read({ ...page, status: 404 }), '');
   assert.equal(await read({ ...page, body: 'No' }), `WWW-Authenticate: ${reason}\nNo`);
   for (const other of [{ status: 500 }, { rule: { orStatus: [401] } }, { headers: { 'www-authenticate': 'Basic' } }])
     assert.equal(await read({ ...page, ...other }), '');
@@ -168,6 +268,14 @@ const CUTS: Readonly<Record<string, (text: string, at: number) => Page>> = {
     status: 401,
     headers: { 'www-authenticate': `Bearer error=${dots(376 - at)}${text}` },
   }),
+  'start before a shortened stack': (text, at) => ({
+    body: `${dots(406 - at)}${text}${dots(2_000)}\n${printPhpFrames(30)}`,
+  }),
+  'start before a short end': (text, at) => ({
+    body: `${dots(947 - at)}${text}${dots(2_000)}<script>${dots(70_000)}</script>.`,
+    rule,
+    headers: HTML,
+  }),
   'start of an alert': (text, at) => ({ body: dots(200 - at) + text + dots(600) }),
   'end of an alert': (text, at) => ({ body: dots(500) + text.padEnd(300 + at, '.') }),
 };
@@ -193,4 +301,31 @@ randomizedTest('no cut shows four characters of a secret in an excerpt, an alert
       }),
       { numRuns: isThorough ? 10 : 1 },
     );
+});
+
+randomizedTest('no shortened stack shows four characters of a secret, even of one that spans frames', async (t) => {
+  const read = await openReader(t);
+  const depth = 30;
+  const frame = '#1 /var/www/html/src/Importer.php(10): step ';
+  const threeWords = fc.array(fc.stringMatching(/^[QJ]{5,7}$/), { minLength: 3, maxLength: 3 });
+  await fc.assert(
+    fc.asyncProperty(threeWords, fc.constantFrom('\n', '\r\n'), async (allWords, newline) => {
+      // The secret begins in a kept frame or in a dropped one, and likewise ends in either.
+      for (const lines of [1, 2, 3])
+        for (const first of [0, 1, depth - lines - 1, depth - lines]) {
+          const words = allWords.slice(0, lines);
+          const secret = words.join(newline + frame);
+          const url = `https://shop.example/?token=${encodeURIComponent(secret)}`;
+          const body = Array.from({ length: depth }, (_, at) => frame + (words[at - first] ?? '.')).join(newline);
+          for (const page of [{ body }, { body, headers: HTML }, { body: printLog(4_000) + body, rule }]) {
+            const stored = await read({ ...page, secret });
+            const literal = await read(page);
+            assert.match(literal, /\n\[…\]\n#1 [^\n]*$/);
+            for (const text of [stored, alertOf(literal, page, url), await readMasked(literal, url)])
+              assert.doesNotMatch(text, /[QJ]{4}/, `${lines} lines from frame ${first}: ${text}`);
+          }
+        }
+    }),
+    { numRuns: isThorough ? 10 : 1 },
+  );
 });
