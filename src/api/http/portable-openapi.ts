@@ -13,6 +13,11 @@ interface OpenApiDocument {
 }
 
 const SCHEMA_REF_PREFIX = '#/components/schemas/';
+/**
+ * Allows any value. The alternatives break a client: without a keyword, Java sends null for an unset field, which would
+ * remove a task's body. `object` allows no value but `{}` in TypeScript, and a list of types becomes a wrapper class.
+ */
+const ANY_VALUE = { allOf: [{}] };
 
 export function toPortableDocument(document: OpenApiDocument): OpenApiDocument {
   const { paths, components } = document;
@@ -43,7 +48,7 @@ function rewrite(value: unknown, isResponse: boolean): unknown {
   // A client must accept the fields that a later release adds.
   if (isResponse && schema.additionalProperties === false) delete schema.additionalProperties;
   if (!isResponse && schema.type !== undefined && schema.properties)
-    schema.properties = mapValues(schema.properties, withType);
+    schema.properties = mapValues(schema.properties, markUntypedField);
   // In Java, a boolean constant becomes an enum that does not compile.
   if (schema.type === 'boolean') delete schema.const;
   // PHP rejects \u, and would match \x against the single bytes of a character.
@@ -53,19 +58,18 @@ function rewrite(value: unknown, isResponse: boolean): unknown {
   return schema;
 }
 
-/** Java sends null for an unset field without a type, which would remove a task's body. Its `Object` still takes any value. */
-function withType(field: unknown): unknown {
+function markUntypedField(field: unknown): unknown {
   const isUntyped = isRecord(field) && Object.keys(field).every((key) => key === 'description');
-  return isUntyped ? { ...field, type: ['object', 'null'] } : field;
+  return isUntyped ? { ...field, ...ANY_VALUE } : field;
 }
 
-/** Of several types, keeps the first, or the array if a parameter may be repeated. */
+/** Replaces several types with the array if a parameter may be repeated, the first type of an enum, or else any value. */
 function withOneType(schema: Record<string, unknown>): Record<string, unknown> {
   const { type: types, enum: values, items, description } = schema;
   if (!Array.isArray(types) || types.includes('null')) return schema;
   if (types.includes('array')) return { type: 'array', items, maxItems: schema.maxItems, description };
+  if (!Array.isArray(values)) return { ...ANY_VALUE, examples: schema.examples, description };
   const [type] = types;
-  if (!Array.isArray(values)) return { ...schema, type };
   return { ...schema, type, enum: values.filter((value) => (typeof value === 'string') === (type === 'string')) };
 }
 

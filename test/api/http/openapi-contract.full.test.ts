@@ -3,18 +3,21 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
+import { Check } from 'typebox/value';
 import { buildOpenApiDocument } from '../../../src/api/http/openapi.ts';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/api/http/responses/error-catalogue.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 import { SEED_OFFSET } from '../../support/seeds.ts';
 import { isThorough } from '../../support/thorough.ts';
 import { createManualClock } from './manual-clock.ts';
+import { listManualRequests, type ManualRequest } from './manual-requests.ts';
 import { mostlyValidValues, type RequestSchema } from './schema-arbitraries.ts';
 import { createTestServer, type TestResponse, type TestServer } from './test-server.ts';
 
 /**
  * Contract test for /openapi.json. Requests are generated from the document, most valid and some almost valid, and the
- * document and the server must agree on each one.
+ * document and the server must agree on each one. The published document, which is rewritten for client generators, must
+ * allow the valid bodies too, and every request in the manual.
  */
 
 interface Parameter {
@@ -109,12 +112,19 @@ const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegEx
   'the key in a body is that of the path': [/\/key must be the same/, /`key` in the body must be the same/],
 };
 
+interface OpenApiDocument {
+  readonly paths: Readonly<Record<string, Readonly<Record<string, DocumentedRoute>>>>;
+  readonly components: { readonly schemas: Readonly<Record<string, unknown>> };
+}
+
 /** Returns the exact document. The published one omits the constraints that break generated clients. */
-function readDocument({ http }: TestServer): readonly DocumentedRoute[] {
-  const { paths, components } = buildOpenApiDocument(http.routes, '', '') as {
-    readonly paths: Readonly<Record<string, Readonly<Record<string, DocumentedRoute>>>>;
-    readonly components: { readonly schemas: Readonly<Record<string, unknown>> };
-  };
+const readDocument = ({ http }: TestServer): readonly DocumentedRoute[] =>
+  listRoutes(buildOpenApiDocument(http.routes, '', '') as OpenApiDocument);
+
+const readPublishedDocument = async ({ inject }: TestServer): Promise<readonly DocumentedRoute[]> =>
+  listRoutes((await inject('GET', '/openapi.json')).json as OpenApiDocument);
+
+function listRoutes({ paths, components }: OpenApiDocument): readonly DocumentedRoute[] {
   const resolveRefs = (value: unknown): unknown => {
     if (typeof value !== 'object' || value === null) return value;
     if (Array.isArray(value)) return value.map(resolveRefs);
@@ -276,4 +286,86 @@ test('/openapi.json and the server both allow a deadline for a worker task but n
     assert.equal(check.Check(json), status === 201, url);
     assert.equal((await server.inject('POST', '/v1/tasks', { json })).status, status, url);
   }
+});
+
+const bodySchemaOf = ({ requestBody }: DocumentedRoute) =>
+  requestBody?.content['application/json'].schema as TSchema | undefined;
+
+/** Returns the route of a request, with the values of its path parameters. A fixed segment precedes a parameter. */
+function matchRoute(routes: readonly DocumentedRoute[], method: string, pathname: string) {
+  const matches = routes.flatMap((route) => {
+    const match = new RegExp(`^${route.path.replace(/\{(\w+)\}/g, '(?<$1>[^/]+)')}$`).exec(pathname);
+    return route.method === method && match !== null ? [{ route, inPath: Object.entries(match.groups ?? {}) }] : [];
+  });
+  return matches.sort((a, b) => a.inPath.length - b.inPath.length)[0];
+}
+
+/** Lists the parts of a request that the document does not allow. */
+function findViolations(routes: readonly DocumentedRoute[], { method, target, body }: ManualRequest): string[] {
+  const { pathname, searchParams } = new URL(target, 'http://localhost');
+  const match = matchRoute(routes, method, pathname);
+  if (match === undefined) return ['the route'];
+  const { parameters = [], requestBody } = match.route;
+  const given = [...match.inPath.map(([name, text]) => [name, decodeURIComponent(text)] as const), ...searchParams];
+  const invalid = given.filter(([name, text]) => {
+    const schema = parameters.find((parameter) => parameter.name === name)?.schema;
+    return schema === undefined || !Check(schema as TSchema, schema.type === 'array' ? [text] : text);
+  });
+  const missing = parameters.filter(({ name, required }) => required && !given.some(([other]) => other === name));
+  const bodySchema = bodySchemaOf(match.route);
+  const isBodyAllowed =
+    body === undefined ? requestBody?.required !== true : bodySchema !== undefined && Check(bodySchema, body);
+  return [
+    ...invalid.map(([name]) => `the parameter ${name}`),
+    ...missing.map(({ name }) => `the lack of ${name}`),
+    ...(isBodyAllowed ? [] : [`the body ${JSON.stringify(body)}`]),
+  ];
+}
+
+test('the published document allows every request that the manual shows', async () => {
+  const routes = await readPublishedDocument(createTestServer());
+  const violations = listManualRequests().flatMap((request) =>
+    findViolations(routes, request).map((part) => `${request.page}: ${request.method} ${request.target}: ${part}`),
+  );
+  assert.deepEqual(violations, []);
+});
+
+test('the requests of the manual are found in each of their notations', () => {
+  const found = listManualRequests().map(({ method, target, body }) => `${method} ${target} ${JSON.stringify(body)}`);
+  for (const [notation, pattern] of Object.entries({
+    'curl with a body': /^POST \/xcron\/createTask .*"body":"hello"/,
+    'curl with a query': /^GET \/v1\/schedule\/preview\?format=.*&timezone=Europe/,
+    'shell function': /^POST \/v1\/receivers\/shell\/poll .*"results"/,
+    'exchange in the reference': /^PUT \/v1\/calendars\/holidays \[/,
+    'task without a command': /^POST \/v1\/tasks .*secret:billing/,
+    'call of fetch': /^POST \/v1\/tasks .*"name":"publish"/,
+    'query in a sentence': /^GET \/v1\/tasks\?payload=/,
+    'table of formats': /^POST \/xcron\/createTask .*"format":\d/,
+  }))
+    assert.ok(
+      found.some((request) => pattern.test(request)),
+      notation,
+    );
+});
+
+/** The only narrowing: createTask's `type` is published as a number, because Java and PHP need one type for an enum. */
+function withNumericType(path: string, body: unknown): unknown {
+  return path === '/xcron/createTask' ? { ...(body as object), type: Number((body as { type: unknown }).type) } : body;
+}
+
+randomizedTest('the published document allows every body that the exact one allows', async () => {
+  const server = createTestServer();
+  const published = await readPublishedDocument(server);
+  const rejected = readDocument(server).flatMap((route, index) => {
+    const { method, path, requestBody } = route;
+    if (requestBody === undefined) return [];
+    const { schema } = requestBody.content['application/json'];
+    const exactCheck = Compile(schema as TSchema);
+    const publishedCheck = Compile(bodySchemaOf(published[index] as DocumentedRoute) as TSchema);
+    return fc
+      .sample(mostlyValidValues(schema), { numRuns: REQUESTS, seed: SEED_OFFSET + index })
+      .filter((body) => exactCheck.Check(body) && !publishedCheck.Check(withNumericType(path, body)))
+      .map((body) => `${method} ${path} ${JSON.stringify(body)}`);
+  });
+  assert.deepEqual(rejected.slice(0, 10), []);
 });
