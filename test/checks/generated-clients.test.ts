@@ -14,9 +14,12 @@ import { createTestServer } from '../api/http/test-server.ts';
 import { extractCodeBlocks } from '../e2e/docs-commands.ts';
 import { startNodeProcess } from '../harness/node-process.ts';
 import { ROOT } from '../support/project-files.ts';
+import { cleanEnvironment } from './clean-environment.ts';
 
-/** Generates the Java and PHP clients with the manual's commands, and manages an order timeout with each. */
+/** Generates the Java, PHP and TypeScript clients with the manual's commands, and manages an order timeout with each. */
 const GENERATOR = 'org.openapitools:openapi-generator-cli:7.27.0';
+/** openapi-typescript needs the compiler API of TypeScript 5. */
+const NPM_PACKAGES = ['openapi-typescript@7.13.0', 'openapi-fetch@0.17.0', 'typescript@5.9.3', '@types/node@24.19.5'];
 const TOKEN = 'token-of-the-generated-clients-0123456789';
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 const STEPS = [
@@ -29,14 +32,25 @@ const STEPS = [
   'createTask 0',
   'members 1',
 ];
+const BODY_STEPS = ['body {"order":4713}', 'body "hello"', 'body [1,"two"]', 'body unset'];
 
 const folder = mkdtempSync(join(tmpdir(), 'xcron-generated-'));
 
 async function run(script: string, variables: NodeJS.ProcessEnv = {}): Promise<string> {
   // The optimizing compiler only slows down such short programs.
-  const env = { ...process.env, LC_ALL: 'C.UTF-8', JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1', ...variables };
+  const env = { ...cleanEnvironment(), LC_ALL: 'C.UTF-8', JAVA_TOOL_OPTIONS: '-XX:TieredStopAtLevel=1', ...variables };
   const options = { cwd: folder, env, maxBuffer: OUTPUT_BYTES_MAX };
-  return (await promisify(execFile)('bash', ['--norc', '-ec', script], options)).stdout;
+  // tsc and Maven print their errors to stdout.
+  const { stdout } = await promisify(execFile)('bash', ['--norc', '-ec', script], options).catch((error) =>
+    assert.fail(`${error.message}\n${error.stdout}`),
+  );
+  return stdout;
+}
+
+function readManualCommands(generator: string): string {
+  const blocks = extractCodeBlocks(readFileSync(join(ROOT, 'docs', 'http-api.md'), 'utf8'));
+  const block = blocks.find(({ source }) => source.includes(generator));
+  return block?.source ?? assert.fail(`the manual has no command for ${generator}`);
 }
 
 function addField(_key: string, value: unknown): unknown {
@@ -60,7 +74,7 @@ async function startProxy(t: TestContext, nodeUrl: string): Promise<string> {
   return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
-async function checkProgram(t: TestContext, command: string, hasNewFields: boolean): Promise<void> {
+async function checkProgram(t: TestContext, command: string, hasNewFields: boolean, steps = STEPS): Promise<void> {
   const node = await startNodeProcess(mkdtempSync(join(folder, 'data-')), { environment: { XCRON_API_TOKEN: TOKEN } });
   t.after(() => node.kill('SIGKILL'));
   const output = await run(command, {
@@ -68,27 +82,44 @@ async function checkProgram(t: TestContext, command: string, hasNewFields: boole
     XCRON_API_TOKEN: TOKEN,
     CALLBACK_URL: 'xcron://shop/close-order',
   });
-  assert.deepEqual(output.trimEnd().split('\n'), STEPS);
+  assert.deepEqual(output.trimEnd().split('\n'), steps);
 }
 
 describe('generated clients', () => {
   before(async () => {
     cpSync(join(import.meta.dirname, 'generated-clients'), folder, { recursive: true });
     writeFileSync(join(folder, 'openapi.json'), (await createTestServer().inject('GET', '/openapi.json')).text);
-    const blocks = extractCodeBlocks(readFileSync(join(ROOT, 'docs', 'http-api.md'), 'utf8'));
-    const commands = blocks.find(({ source }) => source.includes('openapi-generator-cli'));
-    assert.ok(commands !== undefined, 'the manual has no command for the generator');
-    await run(`mvn -q -B dependency:copy -Dartifact=${GENERATOR} -Dmdep.stripVersion -DoutputDirectory=.`);
-    await run(commands.source);
-    await run('mvn -q -B -f xcron-java compile dependency:copy-dependencies -DincludeScope=compile');
   });
   after(() => removeOwn(folder));
 
-  for (const [language, command] of [
-    ['Java', 'java -cp "xcron-java/target/classes:xcron-java/target/dependency/*" order-timeout.java'],
-    ['PHP', 'php -d display_errors=stdout order-timeout.php'],
-  ] as const) {
-    test(`${language} creates, finds, moves and cancels an order timeout`, (t) => checkProgram(t, command, false));
-    test(`${language} accepts new fields in responses`, (t) => checkProgram(t, command, true));
-  }
+  describe('OpenAPI Generator', () => {
+    before(async () => {
+      await run(`mvn -q -B dependency:copy -Dartifact=${GENERATOR} -Dmdep.stripVersion -DoutputDirectory=.`);
+      await run(readManualCommands('openapi-generator-cli'));
+      await run('mvn -q -B -f xcron-java compile dependency:copy-dependencies -DincludeScope=compile');
+    });
+
+    for (const [language, command] of [
+      ['Java', 'java -cp "xcron-java/target/classes:xcron-java/target/dependency/*" order-timeout.java'],
+      ['PHP', 'php -d display_errors=stdout order-timeout.php'],
+    ] as const) {
+      test(`${language} creates, finds, moves and cancels an order timeout`, (t) => checkProgram(t, command, false));
+      test(`${language} accepts new fields in responses`, (t) => checkProgram(t, command, true));
+    }
+  });
+
+  describe('openapi-typescript', () => {
+    before(async () => {
+      writeFileSync(join(folder, 'package.json'), '{"private":true}');
+      await run(`npm install --no-audit --no-fund --prefer-offline ${NPM_PACKAGES.join(' ')}`);
+      await run(readManualCommands('openapi-typescript'));
+      await run('npx --no -- tsc --strict --module nodenext --types node order-timeout.mts');
+    });
+
+    const command = 'node order-timeout.mjs';
+    const steps = [...STEPS, ...BODY_STEPS];
+    test('TypeScript manages an order timeout, and sends each kind of body', (t) =>
+      checkProgram(t, command, false, steps));
+    test('TypeScript accepts new fields in responses', (t) => checkProgram(t, command, true, steps));
+  });
 });

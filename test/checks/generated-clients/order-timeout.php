@@ -21,6 +21,10 @@ foreach ([4711, 4712] as $order) {
     echo 'created ', $api->putTask("key:订单 $order", $timeout)->getKey(), "\n";
 }
 
+// The search finds the order only if this correction keeps its body.
+$correction = (new Model\UpdateTask())->setCallback((new Model\UpdateTaskCallback())->setUrl("$url-v2"));
+$api->updateTask('key:订单 4711', $correction);
+
 $found = $api->listTasks(payload: '4711')->getItems();
 foreach ($found as $task) echo 'found ', $task->getKey(), "\n";
 
