@@ -788,6 +788,8 @@ export interface Preview {
   readonly timezone?: string;
   /** A note that applies to all of these times, or the reason why there are none. */
   readonly note?: string;
+  /** The warnings that saving this schedule would return. Absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 export interface Reported {
