@@ -63,13 +63,12 @@ const YEAR = /^(?:\*|[12][0-9]{3}(?:[-,/][0-9,/-]*)?)$/;
 
 /**
  * `0 9 * * * +2` is valid with six fields, but its author more likely means five fields and a UTC offset. So a number
- * after `+` counts as a weekday only beside a range of dates, or if the first five fields are no expression.
+ * after `+` counts as a weekday only if the first five fields are no expression.
  */
 function findTrailingOffset(words: readonly ScheduleToken[], end: number, seed: string): ScheduleToken | null {
   const last = words[DAY_OF_WEEK_AT];
   if (words.length !== 6 || last === undefined || !/^\+[0-9]+$/.test(last.text)) return null;
-  const hasDateRange = words[DAY_OF_MONTH_AT]?.text.includes('-') === true;
-  return hasDateRange || !normalizeCron(words.slice(0, 5), end, seed).ok ? null : last;
+  return normalizeCron(words.slice(0, 5), end, seed).ok ? last : null;
 }
 
 /** Returns the possible interpretations of an expression. There are none if the number of fields fits no dialect. */

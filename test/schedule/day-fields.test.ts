@@ -25,7 +25,8 @@ test('"+" requires both day fields', () => {
 for (const [text, fields] of [
   ['0 9 12-18 * +sat', '0 0 9 12-18 * +6'],
   ['0 9 12-18 * ＋６', '0 0 9 12-18 * +6'],
-  ['0 0 9 1-7 * +3', '0 0 9 1-7 * +3'],
+  ['0 0 9 1-7 * +WED', '0 0 9 1-7 * +3'],
+  ['0 19 1-7 * +3 Europe/Berlin', '0 0 19 1-7 * +3'],
   ['0 0 9 13 * +5', '0 0 9 13 * +5'],
   ['0 9 12-18 * +SAT Europe/Berlin', '0 0 9 12-18 * +6'],
   ['cron(0 9 12-18 * +7 *)', '0 0 9 12-18 * +6'],
@@ -52,7 +53,7 @@ for (const [text, position] of [
   });
 
 test('five fields and a UTC offset are not read as six fields with "+"', () => {
-  for (const text of ['0 9 * * * +2', '0 9 * * 1-5 +1', '0 9 1 1 * +2', '0 9 1 */3 * +02', '0 9 * * * +0000'])
+  for (const text of ['0 9 * * * +2', '0 9 * * 1-5 +1', '0 9 1 1 * +2', '0 9 * 4-10 * +02', '0 9 * * * +0000'])
     assert.match(refuse(text).message, /^Unknown time zone "\+\d+"/, text);
   assert.match(refuse('0 0 9 1 * +1').message, /write its name, as in \+MON/);
 });
@@ -70,7 +71,9 @@ for (const [text, suggested] of [
   ['0 9 1-7,15-21,29-31 * 1', '0 9 1-7,15-21,29-31 * +1'],
   ['0 9 1,2,3,4,5,6,7 * 1', '0 9 1,2,3,4,5,6,7 * +1'],
   ['30 0 9 25–31 * FRI *', '30 0 9 25-31 * +FRI *'],
-  ['0 19 1-7 * 3 Europe/Berlin', 'CRON_TZ=Europe/Berlin 0 19 1-7 * +3'],
+  ['0 19 1-7 * 3 Europe/Berlin', 'CRON_TZ=Europe/Berlin 0 19 1-7 * +WED'],
+  ['0 0 9 1-7 * 1', '0 0 9 1-7 * +MON'],
+  ['0 9 1-7/1 * 1', '0 9 1-7/1 * +1'],
   ['cron(0 19 1-7 * WED *)', 'cron(0 19 1-7 * +WED *)'],
 ])
   test(`the warning for ${text} names ${suggested}`, () => {
