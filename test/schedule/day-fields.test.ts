@@ -55,7 +55,7 @@ for (const [text, position] of [
 test('five fields and a UTC offset are not read as six fields with "+"', () => {
   for (const text of ['0 9 * * * +2', '0 9 * * 1-5 +1', '0 9 1 1 * +2', '0 9 * 4-10 * +02', '0 9 * * * +0000'])
     assert.match(refuse(text).message, /^Unknown time zone "\+\d+"/, text);
-  assert.match(refuse('0 0 9 1 * +1').message, /write its name, as in \+MON/);
+  assert.match(refuse('0 0 9 1 * +1').message, /write its name after the "\+"/);
 });
 
 test('suggestions keep "+"', () => {
@@ -70,7 +70,7 @@ for (const [text, suggested] of [
   ['0 9 1-7,8-14 * 0,7', '0 9 1-7,8-14 * +0,7'],
   ['0 9 1-7,15-21,29-31 * 1', '0 9 1-7,15-21,29-31 * +1'],
   ['0 9 1,2,3,4,5,6,7 * 1', '0 9 1,2,3,4,5,6,7 * +1'],
-  ['30 0 9 25–31 * FRI *', '30 0 9 25-31 * +FRI *'],
+  ['30 0 9 22–28 * FRI *', '30 0 9 22-28 * +FRI *'],
   ['0 19 1-7 * 3 Europe/Berlin', 'CRON_TZ=Europe/Berlin 0 19 1-7 * +WED'],
   ['0 0 9 1-7 * 1', '0 0 9 1-7 * +MON'],
   ['0 9 1-7/1 * 1', '0 9 1-7/1 * +1'],
@@ -82,6 +82,9 @@ for (const [text, suggested] of [
     assert.deepEqual([others, mayHaveScheduleWarnings(text)], [[], true]);
     assert.deepEqual(listScheduleWarnings(accept(suggested)), []);
   });
+
+test('the warning for days 25 to 31 also names the last weekday of the month', () =>
+  assert.match(listScheduleWarnings(accept('0 9 25-31 * 5'))[0], /"0 9 25-31 \* \+5"\. For the last Friday.* FRI#L /));
 
 test('other uses of the two day fields get no warning', () => {
   const lists = ['0 4 1,15 * 5', '0 4 1-6 * 5', '0 4 1-8 * 5', '0 4 1-7,15 * 5', '0 4 29-31 * 5', '0 4 1-7,L * 5'];
