@@ -27,6 +27,7 @@ import {
   testReleasedWorker,
 } from './workers/job-scenarios.ts';
 import { RESULT_SCENARIOS } from './workers/result-scenarios.ts';
+import { testStoppingNode } from './workers/stopping-node.ts';
 import { type Command, Testbed } from './workers/testbed.ts';
 import { TYPESCRIPT_SCENARIOS } from './workers/typescript-scenarios.ts';
 
@@ -60,6 +61,9 @@ test('workers behind nginx', { skip: !hasNginx && 'nginx or openssl is not insta
     });
   for (const [title, fault] of Object.entries(CLUSTER_FAULTS))
     await suite.test(`workers continue when ${title}`, (t) => testFault(t, testbed, commands, released, fault));
+  await suite.test('workers leave a stopping node behind a load balancer', (t) =>
+    testStoppingNode(t, testbed, commands),
+  );
 });
 
 type Case = readonly [title: string, scenario: Scenario, command: Command];
