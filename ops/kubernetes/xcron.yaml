@@ -1,4 +1,4 @@
-# Three nodes of xcron. docs/install.md says how to build the image and make the secret.
+# Three nodes of xcron. docs/kubernetes.md says how to build the image and make the secret.
 # Clients use the service "xcron", which routes to any node.
 # To rotate cluster-secret, change the Secret, and then delete all three pods together.
 # For HTTPS, see ops/kubernetes-https.
@@ -45,6 +45,7 @@ spec:
   template:
     metadata:
       labels: { app: xcron }
+      annotations: { kubectl.kubernetes.io/default-container: xcron }
     spec:
       # Kubernetes would otherwise inject variables such as XCRON_PORT, which look like xcron settings.
       enableServiceLinks: false
@@ -66,6 +67,30 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: { matchLabels: { app: xcron } }
+      initContainers:
+        # A pod from "kubectl scale" could become a voter, and would still count for the quorum once it is gone.
+        - name: check-replicas
+          # Set this to the same image as below.
+          image: xcron:0.9.0
+          command:
+            - sh
+            - -c
+            - |
+              [ "${POD_NAME##*-}" -lt "$MEMBERS" ] && exit
+              echo "$POD_NAME does not start, because this cluster has $MEMBERS members."
+              echo "Run: kubectl scale statefulset xcron --replicas $MEMBERS. To add pods, see docs/kubernetes.md."
+              exit 1
+          env:
+            # Keep this equal to replicas.
+            - { name: MEMBERS, value: "3" }
+            - name: POD_NAME
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests: { cpu: 250m, memory: 512Mi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
       containers:
         - name: xcron
           # Set this to the image in your own registry.
@@ -79,6 +104,8 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             # Includes the namespace so that pods in other namespaces can resolve it: jobs send their reports to this URL.
             - { name: XCRON_HTTP_URL, value: "$(SCHEME)://$(XCRON_NODE_ID).xcron-nodes.$(NAMESPACE).svc:8000" }
+            # The kubelet probes the pod's first address, which can be IPv6. "::" accepts IPv4 too.
+            - { name: XCRON_HTTP_HOST, value: "::" }
             # Use a subdirectory, because the volume root may contain lost+found.
             - { name: XCRON_DATA_DIR, value: /var/lib/xcron/data }
             - { name: XCRON_SECRETS_DIR, value: /etc/xcron/secrets }

@@ -16,6 +16,7 @@ import { portOf } from '../harness/ports.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
+import { assertChecksNatsPassword, assertStartsOnly } from '../ops/container-guards.ts';
 import { validateEnvironment } from '../ops/validate-settings.ts';
 import { ROOT } from '../support/project-files.ts';
 import { findCondaTool } from './conda-tools.ts';
@@ -158,6 +159,28 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     });
   });
 
+  test('a pod beyond the replicas does not start, and neither does a sidecar with an unusable password', () => {
+    for (const [values, pods] of [
+      [{}, 1],
+      [{ mode: 'sidecar' }, 3],
+      [{ mode: 'sidecar', join: true, replicas: 5 }, 5],
+    ]) {
+      const { replicas, template } = findResource(render(values), 'StatefulSet').spec;
+      assert.equal(replicas, pods);
+      assertStartsOnly(template.spec, pods);
+      if (pods === 3) assertChecksNatsPassword(template.spec.initContainers[1]);
+    }
+  });
+
+  test('a pod listens on IPv6 too, unless extraEnv sets its address', () => {
+    const listHosts = (values) =>
+      findResource(render(values), 'StatefulSet')
+        .spec.template.spec.containers[0].env.filter(({ name }) => name === 'XCRON_HTTP_HOST')
+        .map(({ value }) => value);
+    assert.deepEqual(listHosts({}), ['::']);
+    assert.deepEqual(listHosts({ extraEnv: [{ name: 'XCRON_HTTP_HOST', value: '0.0.0.0' }] }), ['0.0.0.0']);
+  });
+
   test('a node accepts the settings for backups to a bucket', async (t) => {
     const [pod] = await createRelease(t, {
       backup: { s3: { ...S3, addressing: 'virtual' }, keep: 48 },
@@ -227,7 +250,9 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     for (const [values, message] of [
       [{ image: {} }, /image\.repository is required/],
       [{ mode: 'cluster' }, /mode.*single.*sidecar.*external/],
-      [{ replicas: 2 }, /replicas.* not allowed/],
+      [{ replicas: 2 }, /replicas/],
+      [{ replicas: 3 }, /replicas requires mode/],
+      [{ mode: 'sidecar', replicas: 5 }, /replicas requires join/],
       [{ fullnameOverride: 'x'.repeat(31) }, /cannot be part of a node ID/],
       [{ mode: 'external' }, /requires nats\.external\.urls/],
       [{ nats: { external: { urls: ['nats://nats.example'] } } }, /requires mode external/],

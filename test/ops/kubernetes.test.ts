@@ -5,6 +5,7 @@ import { healthRoutes } from '../../src/api/http/routes/monitoring/health.ts';
 import { FINAL_RESULTS_TIMEOUT_MS, STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { servicesOfKubernetes } from '../checks/containers/services.ts';
 import { readProjectFile } from '../support/project-files.ts';
+import { assertChecksNatsPassword, assertStartsOnly } from './container-guards.ts';
 import { validateEnvironment } from './validate-settings.ts';
 
 /**
@@ -33,10 +34,20 @@ describe('the Kubernetes manifests', () => {
     const names = nodes.map(({ environment }) => environment.XCRON_NODE_ID);
     assert.equal(names.length, 3);
     for (const { host, environment } of nodes) {
-      assert.deepEqual(validateEnvironment({ XCRON_HTTP_HOST: '0.0.0.0', ...environment }), []);
+      assert.deepEqual(validateEnvironment(environment), []);
+      assert.equal(environment.XCRON_HTTP_HOST, '::');
       assert.deepEqual(environment.XCRON_PEERS?.split(','), names);
       assert.equal(environment.XCRON_HTTP_URL, `http://${host}:${container.ports[0].containerPort}`);
     }
+  });
+  test('a pod beyond the replicas of the Kubernetes manifests does not start', () => {
+    assertStartsOnly(template.spec, xcron.spec.replicas);
+    assert.equal(template.spec.initContainers[0].image, container.image);
+  });
+  test('a NATS server checks its password, and is ready only once DNS caches have its address', () => {
+    const [nats] = find('StatefulSet', 'nats').spec.template.spec.containers;
+    assertChecksNatsPassword(nats);
+    assert.ok(nats.readinessProbe.initialDelaySeconds > 30);
   });
   test('the Kubernetes manifests contain no literal secret', () => {
     for (const { name, value = '' } of container.env)
@@ -61,11 +72,11 @@ describe('the Kubernetes manifests', () => {
   });
   test('the Kubernetes pods satisfy the "restricted" Pod Security Standard', () => {
     for (const name of ['nats', 'xcron']) {
-      const { securityContext, containers } = find('StatefulSet', name).spec.template.spec;
+      const { securityContext, containers, initContainers = [] } = find('StatefulSet', name).spec.template.spec;
       assert.equal(securityContext.runAsNonRoot, true, name);
       assert.deepEqual(securityContext.seccompProfile, { type: 'RuntimeDefault' }, name);
       const expected = { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } };
-      for (const one of containers) assert.deepEqual(one.securityContext, expected, name);
+      for (const one of [...initContainers, ...containers]) assert.deepEqual(one.securityContext, expected, name);
     }
   });
   test('the Kubernetes manifests allow time for a graceful shutdown and disrupt one pod at a time', () => {

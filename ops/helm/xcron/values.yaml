@@ -1,10 +1,13 @@
-# docs/install.md explains how to install the chart.
+# docs/kubernetes.md explains how to install the chart.
 
 # single: one node. sidecar: three pods, each with a NATS server. external: three pods that use an existing NATS.
-# An upgrade cannot change between one pod and three.
+# An upgrade cannot change between one pod and three: see docs/kubernetes.md.
 # Sidecars accept clients only from their own pod, so use external if applications need xcron's events or admin API on
 # NATS. Releases that share NATS servers each need their own settings.cluster.
 mode: single
+# The number of pods, if a cluster is to have more than three. It needs join, and can be up to 7.
+# Do not use "kubectl scale": pods beyond this number do not start.
+replicas: null
 
 image:
   # Required: the image that you built from ops/Dockerfile, without its tag.
@@ -18,9 +21,11 @@ imagePullSecrets: []
 fullnameOverride: ""
 
 # An existing Secret with the key api-token. Three pods also need cluster-secret, and sidecar mode needs nats-password,
-# which must consist of letters and digits. The default is the name of the resources.
+# which can have letters, digits and !&$*()+.:=@_~-.
+# The default is the name of the resources.
 # To rotate a key, change it while all pods are ready, and then:
-# - cluster-secret: do nothing. Pods reload it within about a minute, which may cause an election.
+# - cluster-secret: do nothing. Each pod reloads it within about a minute, but not at the same moment. Pods with
+#   different secrets cannot reach each other, so runs can wait meanwhile, and callbacks in flight can be repeated.
 # - api-token, metrics-token: run "kubectl rollout restart statefulset/xcron".
 # - nats-password of the sidecars: delete all three pods together, because a rolling restart would stall.
 #   Runs wait meanwhile.

@@ -25,6 +25,7 @@ type Strings = Readonly<Record<string, string>>;
 export type Secrets = Readonly<Record<string, Strings>>;
 
 interface Container {
+  readonly name: string;
   readonly command?: readonly string[];
   readonly args?: readonly string[];
   readonly restartPolicy?: string;
@@ -146,9 +147,10 @@ export async function createPodHost(folder: string, names: readonly string[], do
 export function createPod({ folder, domain, ports }: PodHost, name: string, spec: PodSpec, inputs: PodInputs): Pod {
   const {
     containers: [xcron],
-    initContainers: [sidecar] = [],
+    initContainers = [],
     volumes = [],
   } = spec;
+  const sidecar = initContainers.find((container) => container.name === 'nats');
   const portOf = (port: number): number => ports.get(`${name}.${domain}:${port}`) ?? assert.fail(`port ${port}`);
   const projections = new Map<string, Volume>();
   const mounts = new Map<string, string>();

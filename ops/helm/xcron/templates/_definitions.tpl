@@ -6,6 +6,14 @@
 {{ .Values.existingSecret | default (include "xcron.name" .) | quote }}
 {{- end }}
 
+{{- define "xcron.image" -}}
+{{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- end }}
+
+{{- define "xcron.replicas" -}}
+{{ .Values.replicas | default (ternary 1 3 (eq .Values.mode "single")) }}
+{{- end }}
+
 {{- define "xcron.job" -}}
 {{ .Values.metrics.job | default (printf "%s/%s" .Release.Namespace (include "xcron.name" .)) }}
 {{- end }}

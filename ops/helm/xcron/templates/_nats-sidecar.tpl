@@ -35,7 +35,20 @@ has exited. A graceful shutdown needs NATS to transfer leadership and to report 
 - name: nats
   image: {{ quote .Values.nats.sidecar.image }}
   restartPolicy: Always
+  # NATS reads the password as part of a URL. If it cannot parse that, it writes the whole URL to its log.
+  command:
+    - sh
+    - -c
+    - |
+      case $PASSWORD in '' | *[!A-Za-z0-9'!&$*()+.:=@_~'-]*)
+        echo 'NATS does not start, because nats-password is empty or has a character that it cannot use, such as / or a final line break.'
+        echo 'Allowed are letters, digits and !&$*()+.:=@_~-'
+        exit 1
+      esac
+      exec nats-server "$@"
+    - nats-server
   args: [--config, /etc/nats/nats.conf]
+  terminationMessagePolicy: FallbackToLogsOnError
   env:
     - name: NATS_NAME
       valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -6,7 +6,8 @@ replaces the last pod whatever the state of the others, and ignores the disrupti
 {{- define "xcron.validateRollout" -}}
 {{- $name := include "xcron.name" . }}
 {{- $down := list }}
-{{- range until 3 }}
+{{- $replicas := int (include "xcron.replicas" .) }}
+{{- range until $replicas }}
   {{- $podName := printf "%s-%d" $name . }}
   {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
   {{- $isServing := false }}
@@ -34,9 +35,24 @@ replaces the last pod whatever the state of the others, and ignores the disrupti
     {{- $down = append $down $podName }}
   {{- end }}
 {{- end }}
-{{- /* The last pod is replaced first, so it may be down. With two pods down, there is no quorum to lose. */}}
-{{- if and (eq (len $down) 1) (not (has (printf "%s-2" $name) $down)) }}
+{{- /* The last pod is replaced first, so it may be down. With more pods down, there is no quorum to lose. */}}
+{{- $downMax := div (sub $replicas 1) 2 }}
+{{- if and (eq (len $down) $downMax) (not (has (printf "%s-%d" $name (sub $replicas 1)) $down)) }}
   {{- fail (printf "%s is not ready, so replacing another pod would lose the quorum: repair it first, or set updateStrategy=OnDelete and delete the pods one at a time, starting with that one" (first $down)) }}
+{{- end }}
+{{- end }}
+
+{{/* Rejects an upgrade that would delete a working pod, such as one that "kubectl scale" has added to an older chart. */}}
+{{- define "xcron.validateReplicas" -}}
+{{- $name := include "xcron.name" . }}
+{{- $replicas := int (include "xcron.replicas" .) }}
+{{- range untilStep $replicas 7 1 }}
+  {{- $podName := printf "%s-%d" $name . }}
+  {{- range ((lookup "v1" "Pod" $.Release.Namespace $podName).status).conditions }}
+    {{- if and (eq .type "Ready") (eq .status "True") }}
+      {{- fail (printf "%s is running, and this upgrade would delete it: set replicas to the number of pods, or first run \"xcron cluster remove\" for each further pod" $podName) }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 {{- end }}
 

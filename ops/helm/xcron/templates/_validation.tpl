@@ -18,6 +18,12 @@
 {{- if and .Values.join (eq .Values.mode "single") }}
   {{- fail "join requires mode sidecar or external" }}
 {{- end }}
+{{- if and (gt (int .Values.replicas) 3) (not .Values.join) }}
+  {{- fail "replicas requires join, because only three pods can bootstrap a cluster: install with three pods first" }}
+{{- end }}
+{{- if and .Values.replicas (eq .Values.mode "single") }}
+  {{- fail "replicas requires mode sidecar or external" }}
+{{- end }}
 {{- if and $external.clientCertificate (not $external.tlsSecret) }}
   {{- fail "nats.external.clientCertificate requires nats.external.tlsSecret" }}
 {{- end }}
