@@ -55,7 +55,7 @@ describe('generated NATS passwords', () => {
   const files: readonly PasswordUsage[] = [
     passwordUsageOf('ops/compose/env.example', servicesOfCompose(passwords)),
     // The Kubernetes guide explains how to generate the secret that ops/kubernetes needs.
-    passwordUsageOf('docs/install.md', servicesOfKubernetes(passwords)),
+    passwordUsageOf('docs/kubernetes.md', servicesOfKubernetes(passwords)),
     { path: 'ops/nats/nats-server.conf', password: PASSWORD, route: `nats://route:${PASSWORD}@a:6222` },
   ];
   for (const { path, password: template, route } of files) {
