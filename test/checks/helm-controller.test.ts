@@ -1,5 +1,5 @@
 /**
- * Follows docs/install.md with Helm, a real API server and the real StatefulSet controller. CI omits this check,
+ * Follows docs/kubernetes.md with Helm, a real API server and the real StatefulSet controller. CI omits this check,
  * because it installs the Kubernetes servers: `npx node --test test/checks/helm-controller.test.ts`.
  */
 import assert from 'node:assert/strict';

@@ -12,8 +12,8 @@ import { portOf } from '../harness/ports.ts';
 import { until } from '../harness/wait.ts';
 
 /** Sends a request on the agent's only connection. */
-async function send(agent, url, body) {
-  const options = body && { method: 'POST', headers: { 'content-type': 'application/json' } };
+async function send(agent, method, url, body) {
+  const options = { method, headers: body && { 'content-type': 'application/json' } };
   const outgoing = request(url, { agent, ...options }).end(body && JSON.stringify(body));
   const [response] = await once(outgoing, 'response');
   await once(response.resume(), 'end');
@@ -36,13 +36,16 @@ test('a node that waits for a callback before it stops closes each connection af
   const [, slowResponse] = await called;
 
   // A plain POST takes the fast path, and a GET does not.
-  const clients = [['/xcron/createTask', { type: 1, format: '@every 24h', callback }], ['/v1/tasks'], ['/livez']].map(
-    ([path, body]) => {
-      const agent = new Agent({ keepAlive: true, maxSockets: 1 });
-      t.after(() => agent.destroy());
-      return () => send(agent, `${node.url}${path}`, body);
-    },
-  );
+  const clients = [
+    ['POST', '/xcron/createTask', { type: 1, format: '@every 24h', callback }],
+    ['GET', '/v1/tasks'],
+    ['GET', '/livez'],
+    ['OPTIONS', '/v1/tasks'],
+  ].map(([method, path, body]) => {
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    t.after(() => agent.destroy());
+    return () => send(agent, method, `${node.url}${path}`, body);
+  });
   for (const sendNext of clients) assert.equal((await sendNext()).connection, 'keep-alive');
 
   const exited = node.kill('SIGTERM');

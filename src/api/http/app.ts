@@ -158,6 +158,7 @@ export function createApp(options: AppOptions): App {
   };
   const notFound = (request: FastifyRequest, reply: FastifyReply): void => {
     const allowed = table.allowedMethods(request.url);
+    if (isClosing()) reply.header('connection', 'close');
     // The response has no CORS headers, so a browser's preflight fails.
     if (request.method === 'OPTIONS' && allowed.length > 0) reply.code(204).header('allow', allowed.join(', ')).send();
     else void unknownRouteError(request, allowed).then((error) => fail(request, reply, error));

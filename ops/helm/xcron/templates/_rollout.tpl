@@ -6,7 +6,9 @@ replaces the last pod whatever the state of the others, and ignores the disrupti
 {{- define "xcron.validateRollout" -}}
 {{- $name := include "xcron.name" . }}
 {{- $down := list }}
-{{- $replicas := int (include "xcron.replicas" .) }}
+{{- /* The pods that this upgrade adds are not members yet. */}}
+{{- $current := (((lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec).replicas) | default 7 }}
+{{- $replicas := int (min (include "xcron.replicas" .) (max $current 3)) }}
 {{- range until $replicas }}
   {{- $podName := printf "%s-%d" $name . }}
   {{- $pod := lookup "v1" "Pod" $.Release.Namespace $podName }}
@@ -50,7 +52,11 @@ replaces the last pod whatever the state of the others, and ignores the disrupti
   {{- $podName := printf "%s-%d" $name . }}
   {{- range ((lookup "v1" "Pod" $.Release.Namespace $podName).status).conditions }}
     {{- if and (eq .type "Ready") (eq .status "True") }}
-      {{- fail (printf "%s is running, and this upgrade would delete it: set replicas to the number of pods, or first run \"xcron cluster remove\" for each further pod" $podName) }}
+      {{- $advice := "set replicas to the number of pods, or remove the further pods from the cluster first" }}
+      {{- if eq $.Values.mode "single" }}
+        {{- $advice = "it has its own tasks, so follow the notes for 0.8.0 in docs/upgrades.md first" }}
+      {{- end }}
+      {{- fail (printf "%s is running, and this upgrade would delete it: %s" $podName $advice) }}
     {{- end }}
   {{- end }}
 {{- end }}

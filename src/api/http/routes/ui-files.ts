@@ -161,31 +161,28 @@ export function serveUi(
   basePath: string,
   { isClosing, stallTimeoutMs }: { readonly isClosing: () => boolean; readonly stallTimeoutMs: number },
 ): void {
+  const connectionHeader = () => (isClosing() ? { connection: 'close' } : {});
+  const redirect = (from: string, location: string) =>
+    scope.get(from, (_request, reply) => {
+      reply.hijack();
+      reply.raw.writeHead(308, { location, 'content-length': 0, ...connectionHeader() }).end();
+    });
   for (const path of ui.paths) {
     scope.get(basePath + path, (request, reply) => {
       const { 'accept-encoding': acceptEncoding, 'if-none-match': ifNoneMatch } = request.headers;
       const fileRequest = { acceptEncoding: String(acceptEncoding ?? ''), ifNoneMatch };
       void ui.respond(path, fileRequest).then(({ status, headers, body }) => {
-        const connection = isClosing() ? { connection: 'close' } : {};
         const length = status === 304 ? {} : { 'content-length': Buffer.byteLength(body) };
         reply.hijack();
-        reply.raw.writeHead(status, { ...headers, ...length, ...connection }).end(body);
+        reply.raw.writeHead(status, { ...headers, ...length, ...connectionHeader() }).end(body);
         closeOnStall(reply.raw, request.raw.socket, stallTimeoutMs);
       });
     });
   }
   // Redirect a page address with a trailing slash, under which the page's relative links would break.
-  for (const page of ui.paths.filter((path) => path !== '/' && !path.includes('.'))) {
-    scope.get(`${basePath}${page}/`, (_request, reply) => {
-      reply.hijack();
-      reply.raw.writeHead(308, { location: `..${page}`, 'content-length': 0 }).end();
-    });
-  }
+  for (const page of ui.paths.filter((path) => path !== '/' && !path.includes('.')))
+    redirect(`${basePath}${page}/`, `..${page}`);
   // The dashboard's links are relative, so they work only if the address of the start page ends with a slash.
   const last = basePath.split('/').at(-1);
-  if (last === undefined || last === '') return;
-  scope.get(basePath, (_request, reply) => {
-    reply.hijack();
-    reply.raw.writeHead(308, { location: `${last}/`, 'content-length': 0 }).end();
-  });
+  if (last !== undefined && last !== '') redirect(basePath, `${last}/`);
 }
