@@ -37,7 +37,7 @@
   {{- if and (or .smtpUrl .from .allow .existingSecret .oauth) (not (and .smtpUrl .from)) }}
     {{- fail "mail requires both mail.smtpUrl and mail.from" }}
   {{- end }}
-  {{- if and .oauth (or .existingSecret (not $.Values.callbackCredentials.existingSecret)) }}
+  {{- if and .oauth (or .existingSecret (not ($.Values.callbackCredentials).existingSecret)) }}
     {{- fail "mail.oauth requires callbackCredentials.existingSecret, and excludes mail.existingSecret" }}
   {{- end }}
 {{- end }}
