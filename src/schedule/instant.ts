@@ -19,10 +19,11 @@ export function looksLikeInstant(word: ScheduleToken, wordCount: number): boolea
 const ISO_UTC = /^[0-9]{4}-[0-9]{2}-([0-9]{2})T[0-9]{2}:[0-9]{2}:[0-9]{2}(?:\.[0-9]{3})?Z$/;
 
 /**
- * Fast path for an ISO 8601 instant in UTC; returns null for anything else. Nearly all imported tasks use this format,
- * and parsing the parts one by one takes ten times as long.
+ * Fast path for Unix seconds and an ISO 8601 instant in UTC; returns null for anything else. createTask uses the first
+ * format and nearly all imported tasks the second, and parsing the parts one by one takes ten times as long.
  */
-export function parseIsoUtcFast(text: string): number | null {
+export function parseInstantFast(text: string): number | null {
+  if (/^[0-9]{10}$/.test(text)) return Number(text) * 1_000;
   const day = ISO_UTC.exec(text)?.[1];
   if (day === undefined) return null;
   const atMs = Date.parse(text);

@@ -3,7 +3,7 @@ import { ok, refused } from '../../lib/base/result.ts';
 import { SECRET_REFERENCE_PREFIX } from '../../tasks/callbacks/redact-secrets.ts';
 import type { FieldValidators } from '../../tasks/fields/field-codecs.ts';
 import { checkCallbackHeaders } from './http/callback-headers.ts';
-import { checkCallbackUrl, parseCallbackUrl } from './http/callback-url.ts';
+import { checkCallbackUrl, omitPlainPath, parseCallbackUrl } from './http/callback-url.ts';
 import {
   type ClusterHttpAddress,
   createSsrfGuard,
@@ -81,10 +81,11 @@ export function createCallbackGuard({
     const usableInHeaders = credentials ? acceptTokens(scoped, credentials) : scoped;
     return {
       validateUrl(url) {
-        if (!allowed.has(url)) {
+        const cacheKey = omitPlainPath(url);
+        if (!allowed.has(cacheKey)) {
           const checked = checkCallbackUrl(url, guard.rules());
           if (!checked.ok) return checked.error.message;
-          allowed.add(url);
+          allowed.add(cacheKey);
         }
         // All namespaces share the cache, so it does not cover secrets.
         return url.includes(SECRET_REFERENCE_PREFIX) ? validateSecretReferences(url, usable) : null;

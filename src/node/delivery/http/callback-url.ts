@@ -38,6 +38,28 @@ interface CallbackUrlError {
 
 const refuse = (code: CallbackUrlError['code'], message: string) => refused({ code, message });
 
+/**
+ * Matches a URL whose path and query the WHATWG parser leaves unchanged: they have no dot segment, nothing to encode,
+ * and no empty query (https://url.spec.whatwg.org/#path-state). The group is the text before the path.
+ *
+ * This pattern is part of the SSRF guard, because such a URL passes if another one with the same group has passed.
+ * `test/node/delivery/http/callback-url.test.ts` compares it with the real parser. Keep that test, and do not put a
+ * rule about paths behind this shortcut.
+ */
+const PLAIN_URL = /^(https?:\/\/[\w.:-]+)(?:\/(?!\.|%2[eE])[\w.~%:@,+=-]*)+(?:\?[\w.~%:@,+=&/-]+)?$/;
+
+/** Up to this length, a plain URL stays within `CALLBACK_URL_CHARS_MAX` however the parser rewrites its host. */
+const PLAIN_URL_CHARS_MAX = CALLBACK_URL_CHARS_MAX / 2;
+
+/**
+ * Returns `https://shop.example` for `https://shop.example/orders/17`, and the whole text if the URL is not plain.
+ * Caches use this as their key, because the URL of a one-time task usually contains an id.
+ */
+export function omitPlainPath(text: string): string {
+  if (text.length > PLAIN_URL_CHARS_MAX) return text;
+  return PLAIN_URL.exec(text)?.[1] ?? text;
+}
+
 /** Parses a URL without checking whether its address may be called. */
 export function parseCallbackUrl(text: string): Result<CallbackUrl, CallbackUrlError> {
   if (text.startsWith(MAIL_SCHEME) || text === MAIL_TARGET) return ok({ kind: 'mail', origin: MAIL_TARGET, path: '/' });
@@ -169,9 +191,14 @@ const URL_CACHE_SIZE_MAX = 1_024;
 
 export function createCachingUrlParser(): typeof parseCallbackUrl {
   const cache = new Map<string, ReturnType<typeof parseCallbackUrl>>();
-  return (text) => {
+  return function parse(text): ReturnType<typeof parseCallbackUrl> {
     const cached = cache.get(text);
     if (cached !== undefined) return cached;
+    const origin = omitPlainPath(text);
+    if (origin !== text) {
+      const target = parse(origin);
+      if (target.ok) return ok({ ...target.value, path: text.slice(origin.length) });
+    }
     const parsed = parseCallbackUrl(text);
     // A full cache is cleared. LRU tracking would cost as much as the cache saves.
     if (cache.size === URL_CACHE_SIZE_MAX) cache.clear();

@@ -4,6 +4,7 @@ import {
   CALLBACK_URL_CHARS_MAX,
   checkCallbackUrl,
   createCachingUrlParser,
+  omitPlainPath,
   parseCallbackUrl,
 } from '../../../../src/node/delivery/http/callback-url.ts';
 import type { AddressRules } from '../../../../src/node/delivery/http/connections/ssrf-guard.ts';
@@ -158,6 +159,19 @@ test('the caching URL parser returns the same results as the uncached one', () =
       assert.deepEqual(parse(url), parseCallbackUrl(url));
       assert.deepEqual(parse(url), parseCallbackUrl(url));
     }
+  }
+});
+
+// The SSRF guard depends on this test: it checks only the text before a plain path.
+test('a URL with a plain path is parsed and checked like the text before that path', () => {
+  const parse = createCachingUrlParser();
+  const hosts = ['h.example', 'H.example:80', '127.1', '0x7f.1:9', 'h:0', 'h:99999', 'u:p@h', ':', '1'];
+  const pieces = ['', '/', 'a', '.', '..', '%2e', '%2E', '%zz', '?', '&b=1', '#', '\\', "'", '@', ':', ' '];
+  const paths = pieces.flatMap((one) => pieces.flatMap((two) => pieces.map((three) => `/${one}${two}${three}`)));
+  assert.equal(omitPlainPath('https://h.example/orders/17?n=1'), 'https://h.example');
+  for (const url of hosts.flatMap((host) => paths.map((path) => `http://${host}${path}`))) {
+    assert.deepEqual(parse(url), parseCallbackUrl(url), url);
+    assert.equal(resultCodeOf(omitPlainPath(url), strict), resultCodeOf(url, strict), url);
   }
 });
 
