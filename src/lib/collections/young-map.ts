@@ -33,16 +33,19 @@ export class YoungGenerationMap<K, V> {
     }
     this.#map.set(key, value);
   }
-  delete(key: K): void {
-    this.#map.delete(key);
+  delete(key: K): boolean {
+    return this.#map.delete(key);
   }
   clear(): void {
     this.#map.clear();
   }
-  values(): Iterable<V> {
+  keys(): MapIterator<K> {
+    return this.#map.keys();
+  }
+  values(): MapIterator<V> {
     return this.#map.values();
   }
-  [Symbol.iterator](): Iterator<[K, V]> {
+  [Symbol.iterator](): MapIterator<[K, V]> {
     return this.#map.entries();
   }
 }

@@ -1,5 +1,6 @@
 import { type Clock, sleep, type Timer } from '../../../lib/base/clock.ts';
 import { SetMap } from '../../../lib/collections/set-map.ts';
+import { YoungGenerationMap } from '../../../lib/collections/young-map.ts';
 import { splitReceiverName } from '../../../tasks/callbacks/receiver.ts';
 import type { AttemptRef } from '../../../tasks/evolve/event.ts';
 import type { JobSettings } from '../../../tasks/notifications/job-settings.ts';
@@ -102,8 +103,9 @@ interface WorkerQueue {
   /** The polls whose claims have changed since the last match. */
   readonly claimedPolls: Set<OpenPoll>;
   readonly groups: WorkerGroups;
-  readonly jobs: Set<Job>;
-  readonly unboundJobs: Set<Job>;
+  /** This map and the next are keyed by the job's `sequence`. */
+  readonly jobs: YoungGenerationMap<number, Job>;
+  readonly unboundJobs: YoungGenerationMap<number, Job>;
   readonly pollers: Map<string, { readonly concurrency: number; readonly untilMs: number }>;
   /** When the most recent jobs were handed out. This and the other times are monotonic. */
   readonly handedAtMs: number[];
@@ -122,8 +124,8 @@ export class PollQueue {
   readonly stalls: StallDetector;
   readonly #clock: Clock;
   readonly #queues = new Map<string, WorkerQueue>();
-  readonly #byKey = new Map<string, Job>();
-  readonly #byLease = new Map<string, Job>();
+  readonly #byKey = new YoungGenerationMap<string, Job>();
+  readonly #byLease = new YoungGenerationMap<string, Job>();
   readonly #handedByTask = new SetMap<string, Job>();
   readonly #handedByPollId = new SetMap<string, Job>();
   /** Several polls can have the same worker's id, if a proxy repeats the request. */
@@ -270,8 +272,8 @@ export class PollQueue {
       offers: new SetMap(),
       claimedPolls: new Set(),
       groups: new WorkerGroups(() => this.listener?.onJobTypesChanged(receiver)),
-      jobs: new Set(),
-      unboundJobs: new Set(),
+      jobs: new YoungGenerationMap(),
+      unboundJobs: new YoungGenerationMap(),
       pollers: new Map(),
       handedAtMs: [],
       quickAtMs: -Infinity,
@@ -390,9 +392,12 @@ export class PollQueue {
     const job: Job = { ...claim, sequence: this.#sequence++, queue, boundTo, timer, handout: null };
     this.#byKey.set(claim.request.key, job);
     this.#byLease.set(claim.request.lease.id, job);
-    queue.jobs.add(job);
-    (boundTo?.boundJobs ?? queue.unboundJobs).add(job);
-    if (boundTo !== undefined) queue.claimedPolls.add(boundTo);
+    queue.jobs.set(job.sequence, job);
+    if (boundTo === undefined) queue.unboundJobs.set(job.sequence, job);
+    else {
+      boundTo.boundJobs.add(job);
+      queue.claimedPolls.add(boundTo);
+    }
     this.#matchSoon(queue);
   }
 
@@ -542,7 +547,7 @@ export class PollQueue {
   #endPolls(): void {
     for (const queue of this.#queues.values()) {
       for (const poll of queue.polls) this.#respond(poll, []);
-      for (const job of queue.jobs) this.#withhold(job, 'given_back');
+      for (const job of queue.jobs.values()) this.#withhold(job, 'given_back');
       queue.presenceTimer?.cancel();
     }
     this.#queues.clear();
@@ -580,8 +585,9 @@ const findUnboundJobs = ({ unboundJobs }: WorkerQueue, group: WorkerGroup) =>
   unboundJobs.values().filter(({ request }) => acceptsJob(group, request.lease.jobType ?? null));
 
 function dequeue(job: Job): void {
-  job.queue.jobs.delete(job);
-  (job.boundTo?.boundJobs ?? job.queue.unboundJobs).delete(job);
+  job.queue.jobs.delete(job.sequence);
+  job.queue.unboundJobs.delete(job.sequence);
+  job.boundTo?.boundJobs.delete(job);
 }
 
 /** An upper estimate of a request's length as JSON. A control character in the body takes six characters. */
