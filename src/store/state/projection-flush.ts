@@ -279,9 +279,9 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
   let rows = 0;
   let characters = 0;
   let isBudgetSpent = createTimeBudget();
-  function* yieldIfFull(): Generator<FlushSlice> {
-    if (rows === 0 || (rows < FLUSH_SLICE_ROWS_MAX && characters < FLUSH_SLICE_CHARS_MAX && !isBudgetSpent())) return;
-    yield slice;
+  const isFull = (): boolean => rows >= FLUSH_SLICE_ROWS_MAX || characters >= FLUSH_SLICE_CHARS_MAX || isBudgetSpent();
+  // An inner generator would be shorter, but it gets a new prototype in each flush, which deoptimizes this function.
+  function startSlice(): void {
     slice = emptySlice();
     rows = 0;
     characters = 0;
@@ -296,7 +296,9 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
       characters += row.document.length;
     }
     rows += 1;
-    yield* yieldIfFull();
+    if (!isFull()) continue;
+    yield slice;
+    startSlice();
   }
   // The text of an entry is sent only once, even if some of the tasks that it created have changed since.
   const created = new Map<Creations, CreatedTasks & { readonly taskIds: TaskId[] }>();
@@ -318,13 +320,17 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
       characters += row.status.length + (row.definitionRow?.definition.length ?? 0);
     }
     rows += 1;
-    yield* yieldIfFull();
+    if (!isFull()) continue;
+    yield slice;
+    startSlice();
   }
   for (const group of created.values()) {
     slice.createdTasks.push(group);
     characters += group.entry.length;
     rows += group.taskIds.length;
-    yield* yieldIfFull();
+    if (!isFull()) continue;
+    yield slice;
+    startSlice();
   }
   for (const [key, { value }] of frozen.keys) {
     if (value === undefined) slice.removedKeys.push(key);
@@ -336,7 +342,9 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
         document: encodeIdempotencyRecord(value),
       });
     rows += 1;
-    yield* yieldIfFull();
+    if (!isFull()) continue;
+    yield slice;
+    startSlice();
   }
   if (rows > 0) yield slice;
 }
