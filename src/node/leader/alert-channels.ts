@@ -2,7 +2,7 @@ import { HOUR_MS } from '../../lib/base/time-units.ts';
 import { setBounded } from '../../lib/collections/recent-map.ts';
 import type { ProblemCheck } from '../../tasks/cluster/problems.ts';
 import type { Attempt } from '../../tasks/execution.ts';
-import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
+import { type ApplyResult, type EntryContent, listAppliedEvents } from '../../tasks/log/entry.ts';
 import { mayBeNodeAlert } from '../../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
@@ -46,20 +46,18 @@ export class AlertChannels {
     this.#term = { outcomes: new Map(), logged: new Set(), hasRecalled: false };
   }
 
-  onApplied({ pairs, atMs }: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
     if (this.#names.size === 0) return;
-    for (const [at, { events }] of pairs.entries())
-      for (const event of events) {
-        if (results[at]?.applied !== true) continue;
-        if (event.type === 'TaskCreated') this.#trackUnsent(event);
-        if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#unsent.delete(event.taskId);
-        const isFailure = event.type === 'AttemptFailed' || event.type === 'ExecutionFailed';
-        if (!isFailure && event.type !== 'ExecutionSucceeded') continue;
-        this.#unsent.delete(event.taskId);
-        const task = this.#options.projection.entities.task(event.taskId);
-        if (task !== undefined && this.#isAlert(task))
-          record(this.#term.outcomes, task, isFailure ? event : null, atMs);
-      }
+    for (const event of listAppliedEvents(content, results)) {
+      if (event.type === 'TaskCreated') this.#trackUnsent(event);
+      if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#unsent.delete(event.taskId);
+      const isFailure = event.type === 'AttemptFailed' || event.type === 'ExecutionFailed';
+      if (!isFailure && event.type !== 'ExecutionSucceeded') continue;
+      this.#unsent.delete(event.taskId);
+      const task = this.#options.projection.entities.task(event.taskId);
+      if (task !== undefined && this.#isAlert(task))
+        record(this.#term.outcomes, task, isFailure ? event : null, content.atMs);
+    }
   }
 
   async check(): Promise<readonly ProblemCheck[]> {

@@ -1,4 +1,4 @@
-import type { ApplyResult, EntryContent, LogDecision } from '../../tasks/log/entry.ts';
+import { type ApplyResult, type EntryContent, type LogDecision, listAppliedEvents } from '../../tasks/log/entry.ts';
 import {
   DEADLINE_ROW_EXPIRY_MAX_MS,
   DEADLINE_ROW_EXPIRY_MIN_MS,
@@ -58,15 +58,11 @@ export class SuccessMonitor implements LeaderService {
     return this.#nextAtMs !== null && this.#options.clock.nowMs() >= this.#nextAtMs;
   }
 
-  onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
     if (this.#nextAtMs === null) return;
-    for (const [index, { events }] of pairs.entries()) {
-      if (results[index]?.applied !== true) continue;
-      for (const event of events) {
-        if (event.type === 'SuccessExpected' && event.watch !== null)
-          this.#nextAtMs = Math.min(this.#nextAtMs, event.watch.checkAtMs);
-      }
-    }
+    for (const event of listAppliedEvents(content, results))
+      if (event.type === 'SuccessExpected' && event.watch !== null)
+        this.#nextAtMs = Math.min(this.#nextAtMs, event.watch.checkAtMs);
   }
 
   async run(signal: AbortSignal): Promise<void> {

@@ -1,7 +1,7 @@
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
-import type { ApplyResult, EntryContent } from '../../tasks/log/entry.ts';
+import { type ApplyResult, type EntryContent, listAppliedEvents } from '../../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { isTimeoutError, RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import type { TaskDefinition } from '../../tasks/task.ts';
@@ -147,13 +147,10 @@ export class StatisticsCollector {
     // This is the first entry of a new log.
     if (this.#sinceMs === 0) this.#sinceMs = content.atMs;
     const buckets = [this.#series.hour.at(content.atMs), this.#series.day.at(content.atMs)];
-    for (const [at, { events }] of content.pairs.entries()) {
-      if (results[at]?.applied !== true) continue;
-      for (const event of events) {
-        if (event.type === 'ClockJumped' && event.toMs < event.fromMs)
-          for (const window of WINDOWS) this.#series[window].dropAfter(event.toMs);
-        this.#count(event, buckets);
-      }
+    for (const event of listAppliedEvents(content, results)) {
+      if (event.type === 'ClockJumped' && event.toMs < event.fromMs)
+        for (const window of WINDOWS) this.#series[window].dropAfter(event.toMs);
+      this.#count(event, buckets);
     }
   }
 

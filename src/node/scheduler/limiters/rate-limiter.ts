@@ -5,7 +5,7 @@ import type { NamedLimit } from '../../../tasks/cluster/operation.ts';
 import type { StateMeta } from '../../../tasks/entities.ts';
 import type { ClaimHolder, TaskEvent } from '../../../tasks/evolve/event.ts';
 import { type Execution, hasOpenAttempt } from '../../../tasks/execution.ts';
-import type { ApplyResult, EntryContent } from '../../../tasks/log/entry.ts';
+import { type ApplyResult, type EntryContent, listAppliedEvents } from '../../../tasks/log/entry.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { RATE_OWNER_CHANGE_PAUSE_MAX_MS, RATE_OWNER_FAILOVER_MS, SEND_LEASE_EXPIRY_WAIT_MS } from '../limits.ts';
@@ -145,16 +145,12 @@ export class RateLimitOwnerTracker {
   }
 
   /** Called on every node for each entry. */
-  onApplied({ pairs }: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
     if (this.#options.projection.entities.meta().limits === undefined) return;
-    for (const [index, { events }] of pairs.entries()) {
-      if (results[index]?.applied !== true) continue;
-      for (const event of events) {
-        if (event.type === 'LimitRemoved') for (const all of [this.#owners, this.#sentUntilMs]) all.delete(event.name);
-        if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed')
-          this.#recordClaim(event.taskId, event);
-        else if ('taskId' in event && ('attempt' in event || revokesClaim(event))) this.#recordEnd(event.taskId, event);
-      }
+    for (const event of listAppliedEvents(content, results)) {
+      if (event.type === 'LimitRemoved') for (const all of [this.#owners, this.#sentUntilMs]) all.delete(event.name);
+      if (event.type === 'ExecutionClaimed' || event.type === 'AttemptClaimed') this.#recordClaim(event.taskId, event);
+      else if ('taskId' in event && ('attempt' in event || revokesClaim(event))) this.#recordEnd(event.taskId, event);
     }
   }
 
