@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { NodeProcess } from '../harness/node-process.ts';
 import { CREATE_TASK_REQUEST, readMetric } from './measuring.ts';
+import { fillSequence, startSequence } from './sequence.ts';
 
 /**
  * Checks that a load generator cannot make by counting HTTP statuses. A throughput figure is valid only if the
@@ -16,7 +17,7 @@ export async function createSampleTasks(port: number): Promise<readonly string[]
     const response = await fetch(`http://127.0.0.1:${port}${CREATE_TASK_REQUEST.path}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json' },
-      body: CREATE_TASK_REQUEST.body,
+      body: fillSequence(CREATE_TASK_REQUEST.body, startSequence() + sent),
     });
     const { code, data } = (await response.json()) as {
       readonly code: number;

@@ -53,10 +53,15 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
   const queue = new Queue('calls', { connection });
   let pool: Pool | null = null;
   const call = async ({ url, body }: JobBatch): Promise<void> => {
-    const { origin, pathname } = new URL(url);
+    const { origin, pathname, search } = new URL(url);
     pool ??= new Pool(origin, { connections: CONCURRENCY, pipelining: 1 });
     const headers = { 'content-type': 'application/json' };
-    const { statusCode, body: response } = await pool.request({ path: pathname, method: 'POST', headers, body });
+    const { statusCode, body: response } = await pool.request({
+      path: pathname + search,
+      method: 'POST',
+      headers,
+      body,
+    });
     await response.dump();
     if (statusCode >= 300) throw new Error(`status ${statusCode}`);
   };
@@ -66,11 +71,14 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
   }).waitUntilReady();
 
   async function addEach(concurrency: number, seconds: number): Promise<number> {
-    const data = { url: 'http://127.0.0.1:9/run', body: '{"report":"daily","n":1}' };
     const until = performance.now() + seconds * 1_000;
     let count = 0;
     const loop = async (): Promise<void> => {
-      for (; performance.now() < until; count += 1) await queue.add('call', data, { ...RETRIES, delay: YEAR_MS });
+      while (performance.now() < until) {
+        count += 1;
+        const data = { url: `http://127.0.0.1:9/orders/${count}`, body: '{"report":"daily","n":1}' };
+        await queue.add('call', data, { ...RETRIES, delay: YEAR_MS + count * 1_000 });
+      }
     };
     await Promise.all(Array.from({ length: concurrency }, loop));
     return count;
@@ -79,9 +87,11 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
   serveCommands((command: QueueCommand) => {
     if (command.kind === 'single') return addEach(command.concurrency, command.seconds);
     const { url, body, dueAtMs, count } = command;
+    let id = 0;
     return addInBatches(count, (size) => {
       const opts = { ...RETRIES, delay: dueAtMs - Date.now() };
-      return queue.addBulk(Array.from({ length: size }, () => ({ name: 'call', data: { url, body }, opts })));
+      const createJob = () => ({ name: 'call', data: { url: `${url}?id=${id++}`, body }, opts });
+      return queue.addBulk(Array.from({ length: size }, createJob));
     });
   });
 }

@@ -5,7 +5,7 @@ import { pathOf, readRequests } from '../faults/http-parser.ts';
 import type { KeyAndCertificate } from '../node/delivery/http/self-signed.ts';
 
 /**
- * The target of all callbacks, in a separate process. A callback's path is its due time, so that lateness is measured
+ * The target of all callbacks, in a separate process. A callback's path starts with its due time, so that lateness is measured
  * the same way for every product.
  */
 export interface BenchTarget {
@@ -52,7 +52,7 @@ function receive(tls: KeyAndCertificate | null): void {
   const record = createLatenessRecorder();
   const serve = (socket: Socket): void =>
     readRequests(socket, (head) => {
-      record(Number(pathOf(head).slice(1)));
+      record(Number.parseInt(pathOf(head).slice(1), 10));
       socket.write('HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n');
     });
   const server = tls === null ? createServer(serve) : createTlsServer(tls, serve);
@@ -60,6 +60,12 @@ function receive(tls: KeyAndCertificate | null): void {
     const address = server.address();
     if (address !== null && typeof address === 'object') process.send?.(address.port);
   });
+}
+
+/** Returns a function that gives each task its own URL at the target. */
+export function createUrlSequence({ origin }: BenchTarget): (dueAtMs: number) => string {
+  let id = 0;
+  return (dueAtMs) => `${origin}/${dueAtMs}?id=${id++}`;
 }
 
 /** With `tls`, a certificate for `localhost`, the target uses HTTPS. */

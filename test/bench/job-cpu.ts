@@ -1,8 +1,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { NodeProcess } from '../harness/node-process.ts';
+import { withCallbackTimeout } from './aging/observed-node.ts';
+import { type BenchTarget, createUrlSequence, startTarget } from './calls.ts';
+import { createBulkTasks } from './falling-due.ts';
 import { parseCount, parseOrPrintUsage } from './options.ts';
 import { startBenchNode } from './own-servers.ts';
+import { measureCreations } from './peers.ts';
 import type { QueueProcess } from './queue-process.ts';
 import { INSPECT_FLAG, inspectThreads, type Thread } from './soak/inspector.ts';
 import { type Checkout, JOB_BASELINE, openCheckout, WORKING_TREE } from './workers/checkouts.ts';
@@ -11,17 +16,20 @@ import { flushState, readCpuUs, readMainThreadCpuUs } from './workers/cpu-time.t
 import { CALLERS, type Workload } from './workers/workloads.ts';
 
 /**
- * Compares the CPU time per job of the working tree with other versions, by phase and by process. It varies far less
+ * Compares the CPU time per job or task of the working tree with other versions, by phase and by process. It varies far less
  * between runs than a rate does, so it can show the effect of a single change.
  */
 const USAGE =
-  'usage: npm run bench -- job-cpu [--baseline COMMIT|DIR]... [--no-baseline] [--jobs N] [--rounds N] [--groups N] [--mixed] [--profile DIR]';
+  'usage: npm run bench -- job-cpu [--baseline COMMIT|DIR]... [--no-baseline] [--jobs N] [--rounds N] [--groups N] [--mixed | --tasks] [--profile DIR]';
 const JOBS_MAX = 100_000;
 const ROUNDS_MAX = 100;
+const CREATION_SECONDS = 2;
+const CREATION_MS_PER_TASK = 0.4;
+/** The measurement of a burst starts at least this early, because the node prepares its runs before they are due. */
+const BURST_LEAD_MS = 1_000;
 
 interface Options {
   readonly baselines: readonly string[];
-  readonly jobs: number;
   readonly rounds: number;
   readonly groups: number | undefined;
   readonly phases: readonly Phase[];
@@ -30,7 +38,41 @@ interface Options {
 
 interface Phase {
   readonly name: string;
-  readonly workload: Workload;
+  /** Does the work that is not measured. */
+  prepare?(version: Version): Promise<void>;
+  /** Does the measured work, and returns the number of jobs or tasks. */
+  run(version: Version, queue: string): Promise<number>;
+}
+
+const createJobPhase = (name: string, workload: Workload & { readonly count: number }): Phase => ({
+  name,
+  async run({ client, groups }, queue) {
+    await client.measure({ queue, workload, groups });
+    return workload.count;
+  },
+});
+
+/** One-time tasks with different URLs: their creation, and the callbacks of `count` that are due at once. */
+function createTaskPhases(count: number): readonly Phase[] {
+  let delivered: Promise<unknown>;
+  return [
+    {
+      name: 'createTask',
+      run: async ({ node }) => (await measureCreations([node], CALLERS, CREATION_SECONDS)).responses,
+    },
+    {
+      name: 'burst',
+      async prepare({ node, target }) {
+        delivered = target.waitForCalls(count);
+        const dueAtMs = Date.now() + count * CREATION_MS_PER_TASK + BURST_LEAD_MS;
+        await createBulkTasks(node, count, createUrlSequence(target), dueAtMs);
+        await flushState(node.url);
+        if (Date.now() > dueAtMs - BURST_LEAD_MS)
+          throw new Error('this machine is too busy to create the burst in time');
+      },
+      run: () => withCallbackTimeout(delivered).then(() => count),
+    },
+  ];
 }
 
 function parseOptions(args: readonly string[]): Options {
@@ -43,22 +85,27 @@ function parseOptions(args: readonly string[]): Options {
       rounds: { type: 'string', default: '2' },
       groups: { type: 'string' },
       mixed: { type: 'boolean' },
+      tasks: { type: 'boolean' },
       profile: { type: 'string' },
     },
   });
   const count = parseCount('--jobs', values.jobs, JOBS_MAX);
   const groups = values.groups === undefined ? undefined : parseCount('--groups', values.groups, count);
   const defaultBaselines = groups === undefined ? [JOB_BASELINE] : [];
-  const backlogPhases: readonly Phase[] = [
-    { name: 'enqueue', workload: { kind: 'fill', count } },
-    { name: 'drain', workload: { kind: 'drain', count, concurrency: CALLERS, jobMs: 0 } },
-  ];
+  if (values.mixed === true && values.tasks === true) throw new Error('choose either --mixed or --tasks');
+  const selectPhases = (): readonly Phase[] => {
+    if (values.tasks === true) return createTaskPhases(count);
+    if (values.mixed === true) return [createJobPhase('mixed', { kind: 'mixed', count })];
+    return [
+      createJobPhase('enqueue', { kind: 'fill', count }),
+      createJobPhase('drain', { kind: 'drain', count, concurrency: CALLERS, jobMs: 0 }),
+    ];
+  };
   return {
     baselines: values['no-baseline'] === true ? [] : (values.baseline ?? defaultBaselines),
-    jobs: count,
     groups,
     rounds: parseCount('--rounds', values.rounds, ROUNDS_MAX),
-    phases: values.mixed === true ? [{ name: 'mixed', workload: { kind: 'mixed', count } }] : backlogPhases,
+    phases: selectPhases(),
     profileDir: values.profile,
   };
 }
@@ -71,7 +118,8 @@ interface CpuUs {
 
 interface Version {
   readonly name: string;
-  readonly url: string;
+  readonly node: NodeProcess;
+  readonly target: BenchTarget;
   /** The number of groups among which the jobs are distributed. */
   readonly groups: number | undefined;
   readonly client: QueueProcess<ClientCommand>;
@@ -82,6 +130,7 @@ interface Version {
 }
 
 interface Sample extends CpuUs {
+  readonly count: number;
   readonly version: Version;
   readonly phase: Phase;
 }
@@ -99,7 +148,8 @@ async function startVersion(
   return {
     name: groups === undefined ? checkout.name : `${checkout.name}, --groups ${groups}`,
     groups,
-    url: node.url,
+    node,
+    target: await startTarget(cleanup),
     client,
     threads: isProfiled ? await inspectThreads(cleanup, node) : [],
     takeCpuUs() {
@@ -119,36 +169,51 @@ async function startVersion(
 }
 
 /** Writes a profile of each of the node's threads, which replaces that of the previous round. */
-async function runPhase(
-  { url, client, threads, groups }: Version,
-  phase: Phase,
-  queue: string,
-  profileDir = '',
-): Promise<void> {
+async function runPhase(version: Version, phase: Phase, queue: string, profileDir = ''): Promise<Sample> {
+  await phase.prepare?.(version);
   const profiles = await Promise.all(
-    threads.map(async ({ name, startProfile }) => ({ name, stop: await startProfile() })),
+    version.threads.map(async ({ name, startProfile }) => ({ name, stop: await startProfile() })),
   );
-  await client.measure({ queue, workload: phase.workload, groups });
-  await flushState(url);
+  version.takeCpuUs();
+  const count = await phase.run(version, queue);
+  await flushState(version.node.url);
+  const sample = { version, phase, count, ...version.takeCpuUs() };
   for (const { name, stop } of profiles)
     writeFileSync(join(profileDir, `${phase.name}-${name}.cpuprofile`), await stop());
+  return sample;
 }
 
-function printTable(versions: readonly Version[], samples: readonly Sample[], { phases, jobs, rounds }: Options): void {
-  console.log(`CPU time per job in µs, as the mean of ${rounds} rounds of ${jobs} jobs.\n`);
-  console.log("| phase | version | node's main thread | its other threads | client | total | working tree ÷ this |");
-  console.log(`${'|---'.repeat(7)}|`);
+const sumOf = <T>(items: readonly T[], value: (item: T) => number): number =>
+  items.reduce((sum, item) => sum + value(item), 0);
+
+/** Returns the CPU time of one job that goes through all of these phases. */
+function meanCpuUs(samples: readonly Sample[], version: Version, phases: readonly Phase[]) {
+  const mean = (part: keyof CpuUs): number =>
+    sumOf(phases, (phase) => {
+      const selected = samples.filter((sample) => sample.version === version && sample.phase === phase);
+      return sumOf(selected, (sample) => sample[part]) / sumOf(selected, ({ count }) => count);
+    });
+  const [mainThread, node, client] = [mean('mainThread'), mean('node'), mean('client')];
+  return { mainThread, node, client, total: node + client };
+}
+
+function printTable(versions: readonly Version[], samples: readonly Sample[], { phases, rounds }: Options): void {
+  console.log(`CPU time per job or task in µs, as the mean of ${rounds} rounds. The ratios are working tree ÷ row.\n`);
+  const parts = ["node's main thread", 'its other threads', 'client', 'total'];
+  const columns = ['phase', 'version', ...parts, 'main thread, ratio', 'node, ratio', 'total, ratio'];
+  console.log(`| ${columns.join(' | ')} |\n${'|---'.repeat(columns.length)}|`);
   const groups = [...phases.map((phase) => [phase]), ...(phases.length > 1 ? [phases] : [])];
   for (const group of groups) {
-    let workingTreeUs: number | undefined;
+    let ours: ReturnType<typeof meanCpuUs> | undefined;
     for (const version of versions) {
-      const selected = samples.filter((sample) => sample.version === version && group.includes(sample.phase));
-      const mean = (part: keyof CpuUs): number => selected.reduce((sum, one) => sum + one[part], 0) / (jobs * rounds);
-      const totalUs = mean('node') + mean('client');
-      workingTreeUs ??= totalUs;
-      const parts = [mean('mainThread'), mean('node') - mean('mainThread'), mean('client'), totalUs];
-      const cells = [version.name, ...parts.map(Math.round), (workingTreeUs / totalUs).toFixed(2)];
-      console.log(`| ${group.map(({ name }) => name).join(' and ')} | ${cells.join(' | ')} |`);
+      const mean = meanCpuUs(samples, version, group);
+      ours ??= mean;
+      const { mainThread, node, client, total } = mean;
+      const times = [mainThread, node - mainThread, client, total].map(Math.round);
+      const ratios = [ours.mainThread / mainThread, ours.node / node, ours.total / total].map((one) => one.toFixed(2));
+      console.log(
+        `| ${[group.map(({ name }) => name).join(' and '), version.name, ...times, ...ratios].join(' | ')} |`,
+      );
     }
   }
 }
@@ -169,10 +234,10 @@ export async function benchJobCpu(args: readonly string[]): Promise<void> {
   // Round 0 is the warm-up.
   for (let round = 0; round <= rounds; round += 1) {
     for (const phase of phases) {
-      for (const version of round % 2 === 0 ? versions : versions.toReversed())
-        await runPhase(version, phase, `bench-${round}`, profileDir);
-      const taken = versions.map((version) => ({ version, phase, ...version.takeCpuUs() }));
-      if (round > 0) samples.push(...taken);
+      for (const version of round % 2 === 0 ? versions : versions.toReversed()) {
+        const sample = await runPhase(version, phase, `bench-${round}`, profileDir);
+        if (round > 0) samples.push(sample);
+      }
     }
   }
   printTable(versions, samples, options);

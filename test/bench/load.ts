@@ -1,4 +1,5 @@
 import { createConnection, type Socket } from 'node:net';
+import { fillSequence, startSequence } from './sequence.ts';
 
 /**
  * An HTTP load generator that runs as a separate process and prints one line of JSON. It uses raw sockets, because an
@@ -11,6 +12,7 @@ export interface LoadOptions {
   readonly connections: number;
   readonly seconds: number;
   readonly path: string;
+  /** May contain `SEQUENCE`. */
   readonly body: string;
   /** Opens a new connection for each request. */
   readonly closing?: boolean;
@@ -30,9 +32,14 @@ export interface LoadResult {
 }
 
 const load = JSON.parse(process.argv[2] ?? '{}') as LoadOptions;
-const request = Buffer.from(
-  `POST ${load.path} HTTP/1.1\r\nhost: 127.0.0.1:${load.port}\r\ncontent-type: application/json\r\ncontent-length: ${Buffer.byteLength(load.body)}\r\n${load.closing === true ? 'connection: close\r\n' : ''}\r\n${load.body}`,
-);
+const requestHead = `POST ${load.path} HTTP/1.1\r\nhost: 127.0.0.1:${load.port}\r\ncontent-type: application/json\r\n${load.closing === true ? 'connection: close\r\n' : ''}`;
+let sequence = startSequence();
+
+function buildRequest(): string {
+  const body = fillSequence(load.body, sequence++);
+  return `${requestHead}content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
+}
+
 const WARM_UP_MS = 1_000;
 const latenciesMs: number[] = [];
 let errors = 0;
@@ -48,7 +55,7 @@ function connect(): Promise<void> {
     const send = (): void => {
       sentAt = performance.now();
       received = '';
-      socket.write(request);
+      socket.write(buildRequest());
     };
     socket.setEncoding('latin1');
     socket.on('connect', send);

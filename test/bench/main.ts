@@ -23,7 +23,7 @@ import { benchWorkers } from './workers.ts';
  * `npm run bench` runs all benchmarks, and `npm run bench -- create` runs one. Each figure is printed with a reference:
  * an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the rows about bulk
  * creation. All arguments after `aging`, `backlog`, `idle`, `job-cpu`, `scale`, `soak` or `workers` go to that
- * benchmark. `--one-node` and `--three-nodes` select the topology of `retries`.
+ * benchmark. `--one-node` and `--three-nodes` select the topology of `retries`, and `peers` accepts the first.
  */
 const ONLY_BULK_FLAG = '--bulk';
 const args = process.argv.slice(2);
@@ -41,13 +41,13 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   lateness: () => benchLateness(false),
   'disturbed-lateness': () => benchLateness(true),
   'look-ahead': benchLookAhead,
-  million: () => benchMillion(),
+  million: benchMillion,
   aging: () => benchAging(optionsOf('aging')),
   history: benchHistory,
   idle: () => benchIdle(optionsOf('idle')),
   backlog: () => benchBacklog(optionsOf('backlog')),
   retries: () => benchRetries(args),
-  peers: () => benchPeers(process.argv.includes(ONLY_BULK_FLAG)),
+  peers: () => benchPeers(args.includes(ONLY_BULK_FLAG), args.includes('--one-node')),
   recovery: benchRecovery,
   report: benchReport,
   ledger: benchLedger,

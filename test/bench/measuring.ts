@@ -2,9 +2,9 @@ import { execFile, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
-import { DISTANT_CRON } from '../harness/schedules.ts';
 import { waitFor } from '../harness/wait.ts';
 import type { LoadOptions, LoadResult } from './load.ts';
+import { SEQUENCE } from './sequence.ts';
 import { hasWrk, runWrk } from './wrk.ts';
 
 /** Starts the processes that the benchmarks measure, and reads their metrics. */
@@ -34,12 +34,13 @@ export async function startBaselineServer(http: 'node:http' | 'fastify'): Promis
   };
 }
 
+/** Creates one-time tasks that differ in their due time and URL, as an application's do. Caches would hide the cost of equal ones. */
 export const CREATE_TASK_REQUEST = {
   path: '/xcron/createTask',
   body: JSON.stringify({
-    type: 1,
-    format: DISTANT_CRON,
-    callback: { url: 'http://127.0.0.1:9/run', body: { report: 'daily', n: 1 } },
+    type: 2,
+    format: SEQUENCE,
+    callback: { url: `http://127.0.0.1:9/orders/${SEQUENCE}`, body: { report: 'daily', n: 1 } },
   }),
   expect: '"code":0',
 };

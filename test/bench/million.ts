@@ -1,40 +1,97 @@
-import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { readMetric, readRssMb, runHttpLoad, startNode } from './measuring.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { request } from 'undici';
+import {
+  type ObservedNode,
+  readCpuSeconds,
+  readFileBytes,
+  readPeakMemoryBytes,
+  startObservedNode,
+} from './aging/observed-node.ts';
+import { type BenchTarget, createUrlSequence, startTarget } from './calls.ts';
+import { createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
+import { LAUNCHER, readMetric } from './measuring.ts';
+import { createTempDir } from './own-servers.ts';
+import { formatValue, measureCreations } from './peers.ts';
+import { flushState } from './workers/cpu-time.ts';
 
-/** Measures a node's memory use and restart time with one million tasks on disk. */
-const TASKS = 1_000_000;
+/** Measures one node with 300,000 pending one-time tasks, and again with ten times as many. */
+const SIZES = [300_000, 3_000_000];
 const CONNECTIONS = 64;
-const STEP_SECONDS = 10;
-const RSS_MB_MAX = 350;
-const READY_MS_MAX = 2_000;
+const CREATION_SECONDS = 10;
+const CALLBACKS_PER_SECOND = 100;
+/** The callbacks last about as long as the snapshot. */
+const CALLBACK_SECONDS_PER_MILLION = 20;
 
-export async function benchMillion(tasks = TASKS): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), 'xcron-million-'));
-  let node = await startNode(directory);
-  const countTasks = () => readMetric(node.port, 'xcron_tasks\\{state="scheduled"\\}');
-  let peakRssMb = 0;
-  for (let count = 0; count < tasks; count = await countTasks()) {
-    const { perSecond } = await runHttpLoad(node.port, CONNECTIONS, STEP_SECONDS);
-    peakRssMb = Math.max(peakRssMb, await readRssMb(node.port));
-    console.log(
-      `${await countTasks()} tasks, ${perSecond} creates/s, RSS ${(await readRssMb(node.port)).toFixed(0)} MB`,
-    );
-  }
-  console.log(
-    `with ${await countTasks()} tasks under load: RSS at most ${peakRssMb.toFixed(0)} MB (goal < ${RSS_MB_MAX})`,
+const countPending = ({ port }: ObservedNode): Promise<number> =>
+  readMetric(port, 'xcron_tasks\\{state="scheduled"\\}');
+
+async function fillTo(node: ObservedNode, target: BenchTarget, size: number): Promise<void> {
+  const missing = size - (await countPending(node));
+  await createBulkTasks(node, missing, createUrlSequence(target), Date.now() + YEAR_MS, 1_000);
+  await flushState(node.url);
+}
+
+async function takeSnapshot(node: ObservedNode): Promise<void> {
+  const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}', headersTimeout: 0 };
+  const { statusCode, body } = await request(`${node.url}/v1/cluster/snapshot`, options);
+  const text = await body.text();
+  if (statusCode !== 200) throw new Error(`no snapshot was taken: ${text}`);
+}
+
+/** Takes a snapshot while callbacks are due at a steady rate. */
+async function measureSnapshot(node: ObservedNode, target: BenchTarget, size: number) {
+  const count = CALLBACKS_PER_SECOND * CALLBACK_SECONDS_PER_MILLION * (size / 1e6);
+  const delivered = target.waitForCalls(count);
+  const dueAtMs = await createDueSoon((atMs) =>
+    createBulkTasks(node, count, createUrlSequence(target), atMs, 1_000 / CALLBACKS_PER_SECOND),
   );
-  for (const signal of ['SIGTERM', 'SIGKILL'] as const) {
+  await sleep(dueAtMs - Date.now());
+  await takeSnapshot(node);
+  const seconds = (Date.now() - dueAtMs) / 1_000;
+  const { medianLateMs, p99LateMs, maxLateMs } = await delivered;
+  return {
+    'snapshot, s': seconds,
+    'median lateness during it, ms': medianLateMs,
+    'p99 of that lateness, ms': p99LateMs,
+    'greatest lateness, ms': maxLateMs,
+  };
+}
+
+async function measureCreation(node: ObservedNode) {
+  const cpuSeconds = readCpuSeconds(node);
+  const { perSecond, responses } = await measureCreations([node], CONNECTIONS, CREATION_SECONDS);
+  return {
+    '`createTask` a second': perSecond,
+    'CPU time per creation, µs': ((readCpuSeconds(node) - cpuSeconds) * 1e6) / responses,
+  };
+}
+
+export async function benchMillion(): Promise<void> {
+  if (process.platform !== 'linux') return console.log('skipped: this benchmark reads /proc, which only Linux has');
+  await using cleanup = new AsyncDisposableStack();
+  const directory = createTempDir(cleanup, 'million');
+  const target = await startTarget(cleanup);
+  let node = await startObservedNode(cleanup, LAUNCHER, directory);
+  const restart = async (signal: 'SIGTERM' | 'SIGKILL'): Promise<number> => {
     await node.kill(signal);
-    node = await startNode(directory);
-    console.log(
-      `ready ${node.readyMs.toFixed(0)} ms after a restart that followed ${signal} (goal < ${READY_MS_MAX}), RSS ${(await readRssMb(node.port)).toFixed(0)} MB`,
-    );
-    // The SIGKILL that follows must hit a busy node, so that the restart has something to replay.
-    if (signal === 'SIGTERM') await runHttpLoad(node.port, CONNECTIONS, 2);
+    node = await startObservedNode(cleanup, LAUNCHER, directory);
+    return node.readyMs;
+  };
+  for (const size of SIZES) {
+    await fillTo(node, target, size);
+    // Otherwise a snapshot that the import has started might still be running.
+    await takeSnapshot(node);
+    const figures = {
+      'state, MB': readFileBytes(node.paths.state) / 1e6,
+      'log, MB': readFileBytes(node.paths.log) / 1e6,
+      ...(await measureSnapshot(node, target, size)),
+      ...(await measureCreation(node)),
+      'peak memory, MB': readPeakMemoryBytes(node) / 1e6,
+      // The node has just been busy, so it has entries to replay.
+      'ready after a kill, ms': await restart('SIGKILL'),
+      'ready after a stop, ms': await restart('SIGTERM'),
+    };
+    console.log(`\n${size.toLocaleString('en')} pending tasks:`);
+    for (const [name, value] of Object.entries(figures)) console.log(`  ${name}: ${formatValue(value)}`);
   }
-  await node.kill('SIGTERM');
-  removeOwn(directory);
 }

@@ -6,7 +6,7 @@ import { ensureSystemTools, findProgram, localMachine, NATS_SERVER } from '../..
 import { checkOutRelease } from '../checks/released/checkout.ts';
 import type { NodeProcess } from '../harness/node-process.ts';
 import { startBullMq } from './bullmq.ts';
-import { type BenchTarget, startTarget } from './calls.ts';
+import { type BenchTarget, createUrlSequence, startTarget } from './calls.ts';
 import { measureGrpcPuts, PUT, startEtcd } from './etcd.ts';
 import { BODY, createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import type { LoadResult } from './load.ts';
@@ -34,7 +34,7 @@ interface Setup extends Sizes {
 }
 
 /** The release that runs beside the working tree. */
-const BASELINE = '887c302e';
+const BASELINE = '4045decf';
 
 const XCRON = 'xcron';
 const CONNECTIONS = 64;
@@ -181,9 +181,9 @@ async function compareWithQueues(
     [BASELINE]: () => measure(released),
     [XCRON]: () => measure(current),
   });
-  const urlOf = (dueAtMs: number): string => `${target.origin}/${dueAtMs}`;
+  const urlOf = createUrlSequence(target);
   const createCommand = (dueAtMs: number) =>
-    ({ kind: 'many', count: tasks, dueAtMs, url: urlOf(dueAtMs), body: JSON.stringify(BODY) }) as const;
+    ({ kind: 'many', count: tasks, dueAtMs, url: `${target.origin}/${dueAtMs}`, body: JSON.stringify(BODY) }) as const;
   const many = (queue: QueueProcess) => (): Promise<number> => queue.measure(createCommand(Date.now() + YEAR_MS));
   const boss = initdb === null ? null : await startPgBoss(cleanup, initdb);
   const bullMq = redis === null ? null : await startBullMq(cleanup, redis);
@@ -273,8 +273,9 @@ async function compareSteadyLoad({ rounds, tasks, baseline }: Setup): Promise<vo
   print(`processor time of a run ${work}`, ' ms', selectMetric('cpuMs', results));
 }
 
-/** Runs the comparisons. With `onlyBulk`, prints only the rows about bulk creation. */
-export async function benchPeers(onlyBulk: boolean): Promise<void> {
+/** Runs the comparisons. `onlyBulk` selects the rows about bulk creation, and `onlyOneNode` those without a cluster. */
+export async function benchPeers(onlyBulk: boolean, onlyOneNode: boolean): Promise<void> {
+  const needsEtcd = !onlyBulk && !onlyOneNode;
   if (!(await ensureSystemTools([NATS_SERVER], localMachine, 'the bench needs'))) throw new Error('no nats-server');
   const etcd = findProgram('etcd');
   const redis = findProgram('redis-server');
@@ -286,13 +287,13 @@ export async function benchPeers(onlyBulk: boolean): Promise<void> {
   const describeLoad = (): string => `${cpus().length} cores, load ${loadavg()[0]?.toFixed(1)}`;
   console.log(`before: ${describeLoad()}\n`);
   console.log('| work | xcron | beside it | ratio, median | its range in how many rounds |\n|---|---|---|---|---|');
-  if (etcd !== null && !onlyBulk) await compareWithEtcd(setup, etcd, h2load);
+  if (etcd !== null && needsEtcd) await compareWithEtcd(setup, etcd, h2load);
   await compareWithQueues(setup, redis, initdb, onlyBulk);
-  await measureThroughFollower(setup);
-  if (!onlyBulk) await compareSteadyLoad(setup);
+  if (!onlyOneNode) await measureThroughFollower(setup);
+  if (!onlyOneNode && !onlyBulk) await compareSteadyLoad(setup);
   console.log(`\nafter: ${describeLoad()}`);
-  if (etcd === null && !onlyBulk) console.log(`skipped ${INSTALL_HINTS.etcd}`);
-  if (h2load === null && !onlyBulk) console.log(`skipped ${INSTALL_HINTS.h2load}`);
+  if (etcd === null && needsEtcd) console.log(`skipped ${INSTALL_HINTS.etcd}`);
+  if (h2load === null && needsEtcd) console.log(`skipped ${INSTALL_HINTS.h2load}`);
   if (redis === null) console.log(`skipped ${INSTALL_HINTS.redis}`);
   if (initdb === null) console.log(`skipped ${INSTALL_HINTS.postgres}`);
 }

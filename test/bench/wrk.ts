@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { ensureSystemTools, localMachine, type SystemTool } from '../../ops/tools/system-tools.ts';
 import type { LoadOptions, LoadResult } from './load.ts';
+import { SEQUENCE, startSequence } from './sequence.ts';
 
 /**
  * Generates load with wrk, which is written in C. It uses half as much of the second core as `load.ts`, and the
@@ -41,7 +42,12 @@ wrk.method = 'POST'
 wrk.path = '${load.path}'
 wrk.headers['content-type'] = 'application/json'
 ${load.closing === true ? "wrk.headers['connection'] = 'close'" : ''}
-wrk.body = [=[${load.body}]=]
+local body = [=[${load.body}]=]
+local sequence = ${startSequence()}
+function request()
+  sequence = sequence + 1
+  return wrk.format(nil, nil, nil, (body:gsub('${SEQUENCE}', string.format('%.0f', sequence))))
+end
 function done(summary, latency)
   local errors = summary.errors
   io.write(string.format('{"requests":%d,"us":%d,"p50Us":%d,"p99Us":%d,"maxUs":%d,"errors":%d}',
