@@ -53,11 +53,11 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
   const queue = new Queue('calls', { connection });
   let pool: Pool | null = null;
   const call = async ({ url, body }: JobBatch): Promise<void> => {
-    const { origin, pathname, search } = new URL(url);
+    const { origin, pathname } = new URL(url);
     pool ??= new Pool(origin, { connections: CONCURRENCY, pipelining: 1 });
     const headers = { 'content-type': 'application/json' };
     const { statusCode, body: response } = await pool.request({
-      path: pathname + search,
+      path: pathname,
       method: 'POST',
       headers,
       body,
@@ -90,7 +90,7 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
     let id = 0;
     return addInBatches(count, (size) => {
       const opts = { ...RETRIES, delay: dueAtMs - Date.now() };
-      const createJob = () => ({ name: 'call', data: { url: `${url}?id=${id++}`, body }, opts });
+      const createJob = () => ({ name: 'call', data: { url: `${url}/${id++}`, body }, opts });
       return queue.addBulk(Array.from({ length: size }, createJob));
     });
   });

@@ -65,7 +65,7 @@ function receive(tls: KeyAndCertificate | null): void {
 /** Returns a function that gives each task its own URL at the target. */
 export function createUrlSequence({ origin }: BenchTarget): (dueAtMs: number) => string {
   let id = 0;
-  return (dueAtMs) => `${origin}/${dueAtMs}?id=${id++}`;
+  return (dueAtMs) => `${origin}/${dueAtMs}/${id++}`;
 }
 
 /** With `tls`, a certificate for `localhost`, the target uses HTTPS. */

@@ -7,7 +7,7 @@ import { type BenchTarget, createUrlSequence, startTarget } from './calls.ts';
 import { createBulkTasks } from './falling-due.ts';
 import { parseCount, parseOrPrintUsage } from './options.ts';
 import { startBenchNode } from './own-servers.ts';
-import { measureCreations } from './peers.ts';
+import { measureCreations, BASELINE as TASK_BASELINE } from './peers.ts';
 import type { QueueProcess } from './queue-process.ts';
 import { INSPECT_FLAG, inspectThreads, type Thread } from './soak/inspector.ts';
 import { type Checkout, JOB_BASELINE, openCheckout, WORKING_TREE } from './workers/checkouts.ts';
@@ -91,7 +91,7 @@ function parseOptions(args: readonly string[]): Options {
   });
   const count = parseCount('--jobs', values.jobs, JOBS_MAX);
   const groups = values.groups === undefined ? undefined : parseCount('--groups', values.groups, count);
-  const defaultBaselines = groups === undefined ? [JOB_BASELINE] : [];
+  const defaultBaselines = groups === undefined ? [values.tasks === true ? TASK_BASELINE : JOB_BASELINE] : [];
   if (values.mixed === true && values.tasks === true) throw new Error('choose either --mixed or --tasks');
   const selectPhases = (): readonly Phase[] => {
     if (values.tasks === true) return createTaskPhases(count);

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { request } from 'undici';
 import {
   type ObservedNode,
@@ -6,10 +5,11 @@ import {
   readFileBytes,
   readPeakMemoryBytes,
   startObservedNode,
+  withCallbackTimeout,
 } from './aging/observed-node.ts';
-import { type BenchTarget, createUrlSequence, startTarget } from './calls.ts';
-import { createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
-import { LAUNCHER, readMetric } from './measuring.ts';
+import { type BenchTarget, createUrlSequence, type LatenessStats, startTarget } from './calls.ts';
+import { createBulkTasks, YEAR_MS } from './falling-due.ts';
+import { LAUNCHER, median, readMetric } from './measuring.ts';
 import { createTempDir } from './own-servers.ts';
 import { formatValue, measureCreations } from './peers.ts';
 import { flushState } from './workers/cpu-time.ts';
@@ -19,8 +19,8 @@ const SIZES = [300_000, 3_000_000];
 const CONNECTIONS = 64;
 const CREATION_SECONDS = 10;
 const CALLBACKS_PER_SECOND = 100;
-/** The callbacks last about as long as the snapshot. */
-const CALLBACK_SECONDS_PER_MILLION = 20;
+/** A creation that takes longer than this counts as lateness. */
+const CALLBACK_LEAD_MS = 100;
 
 const countPending = ({ port }: ObservedNode): Promise<number> =>
   readMetric(port, 'xcron_tasks\\{state="scheduled"\\}');
@@ -38,22 +38,33 @@ async function takeSnapshot(node: ObservedNode): Promise<void> {
   if (statusCode !== 200) throw new Error(`no snapshot was taken: ${text}`);
 }
 
-/** Takes a snapshot while callbacks are due at a steady rate. */
-async function measureSnapshot(node: ObservedNode, target: BenchTarget, size: number) {
-  const count = CALLBACKS_PER_SECOND * CALLBACK_SECONDS_PER_MILLION * (size / 1e6);
-  const delivered = target.waitForCalls(count);
-  const dueAtMs = await createDueSoon((atMs) =>
-    createBulkTasks(node, count, createUrlSequence(target), atMs, 1_000 / CALLBACKS_PER_SECOND),
-  );
-  await sleep(dueAtMs - Date.now());
-  await takeSnapshot(node);
-  const seconds = (Date.now() - dueAtMs) / 1_000;
-  const { medianLateMs, p99LateMs, maxLateMs } = await delivered;
+/** Takes a snapshot, and measures the callbacks that are due meanwhile, one second of them at a time. */
+async function measureSnapshot(node: ObservedNode, target: BenchTarget) {
+  const startedAtMs = performance.now();
+  let durationMs: number | undefined;
+  const snapshot = takeSnapshot(node).finally(() => {
+    durationMs = performance.now() - startedAtMs;
+  });
+  const seconds: LatenessStats[] = [];
+  const sendCallbacks = async (): Promise<void> => {
+    while (durationMs === undefined) {
+      const delivered = target.waitForCalls(CALLBACKS_PER_SECOND);
+      const urlOf = createUrlSequence(target);
+      await createBulkTasks(
+        node,
+        CALLBACKS_PER_SECOND,
+        urlOf,
+        Date.now() + CALLBACK_LEAD_MS,
+        1_000 / CALLBACKS_PER_SECOND,
+      );
+      seconds.push(await withCallbackTimeout(delivered));
+    }
+  };
+  await Promise.all([snapshot, sendCallbacks()]);
   return {
-    'snapshot, s': seconds,
-    'median lateness during it, ms': medianLateMs,
-    'p99 of that lateness, ms': p99LateMs,
-    'greatest lateness, ms': maxLateMs,
+    'snapshot, s': (durationMs ?? Number.NaN) / 1_000,
+    'median lateness during it, ms': median(seconds.map(({ medianLateMs }) => medianLateMs)),
+    'greatest lateness during it, ms': Math.max(...seconds.map(({ maxLateMs }) => maxLateMs)),
   };
 }
 
@@ -84,7 +95,7 @@ export async function benchMillion(): Promise<void> {
     const figures = {
       'state, MB': readFileBytes(node.paths.state) / 1e6,
       'log, MB': readFileBytes(node.paths.log) / 1e6,
-      ...(await measureSnapshot(node, target, size)),
+      ...(await measureSnapshot(node, target)),
       ...(await measureCreation(node)),
       'peak memory, MB': readPeakMemoryBytes(node) / 1e6,
       // The node has just been busy, so it has entries to replay.

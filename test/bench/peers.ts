@@ -34,7 +34,7 @@ interface Setup extends Sizes {
 }
 
 /** The release that runs beside the working tree. */
-const BASELINE = '4045decf';
+export const BASELINE = '4045decf';
 
 const XCRON = 'xcron';
 const CONNECTIONS = 64;

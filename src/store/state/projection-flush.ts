@@ -280,7 +280,7 @@ export function* toFlushSlices(frozen: FrozenOverlay): Generator<FlushSlice> {
   let characters = 0;
   let isBudgetSpent = createTimeBudget();
   const isFull = (): boolean => rows >= FLUSH_SLICE_ROWS_MAX || characters >= FLUSH_SLICE_CHARS_MAX || isBudgetSpent();
-  // An inner generator would be shorter, but it gets a new prototype in each flush, which deoptimizes this function.
+  // An inner generator would be shorter, but it gets a new prototype in each flush, which deoptimizes `toFlushSlices`.
   function startSlice(): void {
     slice = emptySlice();
     rows = 0;

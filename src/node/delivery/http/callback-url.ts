@@ -43,7 +43,7 @@ const refuse = (code: CallbackUrlError['code'], message: string) => refused({ co
  * and no empty query (https://url.spec.whatwg.org/#path-state). The group is the text before the path.
  *
  * This pattern is part of the SSRF guard, because such a URL passes if another one with the same group has passed.
- * `test/node/delivery/http/callback-url.test.ts` compares it with the real parser. Keep that test, and do not put a
+ * `test/node/delivery/http/callback-url.test.ts` compares it with the real parser. Keep those tests, and do not put a
  * rule about paths behind this shortcut.
  */
 const PLAIN_URL = /^(https?:\/\/[\w.:-]+)(?:\/(?!\.|%2[eE])[\w.~%:@,+=-]*)+(?:\?[\w.~%:@,+=&/-]+)?$/;
@@ -184,8 +184,8 @@ function addressDenyReason(address: string, port: number, rules: AddressRules): 
 }
 
 /**
- * The size of the cache of parsed URLs. Parsing takes 2.5 µs of an attempt's 40 µs, and a recurring task calls the same
- * URL for years.
+ * The size of the cache of parsed URLs. Parsing takes 2.5 µs of an attempt's 40 µs. Plain URLs share the entry of their
+ * origin, and any other URL has its own.
  */
 const URL_CACHE_SIZE_MAX = 1_024;
 

@@ -162,7 +162,7 @@ test('the caching URL parser returns the same results as the uncached one', () =
   }
 });
 
-// The SSRF guard depends on this test: it checks only the text before a plain path.
+// The SSRF guard depends on the next two tests: it checks only the text before a plain path.
 test('a URL with a plain path is parsed and checked like the text before that path', () => {
   const parse = createCachingUrlParser();
   const hosts = ['h.example', 'H.example:80', '127.1', '0x7f.1:9', 'h:0', 'h:99999', 'u:p@h', ':', '1'];
@@ -172,6 +172,17 @@ test('a URL with a plain path is parsed and checked like the text before that pa
   for (const url of hosts.flatMap((host) => paths.map((path) => `http://${host}${path}`))) {
     assert.deepEqual(parse(url), parseCallbackUrl(url), url);
     assert.equal(resultCodeOf(omitPlainPath(url), strict), resultCodeOf(url, strict), url);
+  }
+});
+
+test('no character that the parser changes, and no URL that is too long, counts as plain', () => {
+  const parse = createCachingUrlParser();
+  const characters = [...Array.from({ length: 128 }, (_, code) => String.fromCharCode(code)), 'é'];
+  const paths = characters.flatMap((one) => [`/${one}`, `/a${one}b`, `/a?${one}`, `/a?b${one}c`]);
+  for (const path of [...paths, `/${'a'.repeat(CALLBACK_URL_CHARS_MAX)}`]) {
+    const url = `https://h.example${path}`;
+    assert.deepEqual(parse(url), parseCallbackUrl(url), url);
+    assert.equal(resultCodeOf(omitPlainPath(url)), resultCodeOf(url), url);
   }
 });
 
