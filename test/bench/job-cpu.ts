@@ -193,8 +193,9 @@ function meanCpuUs(samples: readonly Sample[], version: Version, phases: readonl
       const selected = samples.filter((sample) => sample.version === version && sample.phase === phase);
       return sumOf(selected, (sample) => sample[part]) / sumOf(selected, ({ count }) => count);
     });
-  const [mainThread, node, client] = [mean('mainThread'), mean('node'), mean('client')];
-  return { mainThread, node, client, total: node + client };
+  const node = mean('node');
+  const client = mean('client');
+  return { mainThread: mean('mainThread'), node, client, total: node + client };
 }
 
 function printTable(versions: readonly Version[], samples: readonly Sample[], { phases, rounds }: Options): void {
