@@ -1,6 +1,7 @@
 import type { LogIndex, MemberId } from '../raft/types.ts';
 import { resolveCallbackUrl } from '../tasks/callbacks/receiver.ts';
-import type { ApplyResult, EntryContent } from '../tasks/log/entry.ts';
+import type { TaskEvent } from '../tasks/evolve/event.ts';
+import type { EntryContent } from '../tasks/log/entry.ts';
 import type { TaskUrlLookup } from '../trace/trace-query.ts';
 import { CalendarUsageTracker } from './observability/calendar-usage.ts';
 import { AppliedEventFeed } from './observability/events/event-feed.ts';
@@ -55,10 +56,10 @@ export class Observability {
     this.traces = new PeerTraces({ core, clock, tracer, send, urlOf, incarnation: identity.incarnation });
   }
 
-  applied(index: LogIndex, content: EntryContent, results: readonly ApplyResult[], isOwnEntry: boolean): void {
-    this.statistics.applied(content, results);
-    this.pathLatency.applied(content, results);
-    this.jobs.applied(content, results, isOwnEntry);
+  applied(index: LogIndex, content: EntryContent, events: readonly TaskEvent[], isOwnEntry: boolean): void {
+    this.statistics.applied(events, content.atMs);
+    this.pathLatency.applied(events, content.atMs);
+    this.jobs.applied(events, content.atMs, isOwnEntry);
     this.feed.applied(index, content);
     this.taskWatchers.applied(content);
   }

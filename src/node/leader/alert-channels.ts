@@ -1,8 +1,8 @@
 import { HOUR_MS } from '../../lib/base/time-units.ts';
 import { setBounded } from '../../lib/collections/recent-map.ts';
 import type { ProblemCheck } from '../../tasks/cluster/problems.ts';
+import type { TaskEvent } from '../../tasks/evolve/event.ts';
 import type { Attempt } from '../../tasks/execution.ts';
-import { type ApplyResult, type EntryContent, listAppliedEvents } from '../../tasks/log/entry.ts';
 import { mayBeNodeAlert } from '../../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
@@ -46,17 +46,16 @@ export class AlertChannels {
     this.#term = { outcomes: new Map(), logged: new Set(), hasRecalled: false };
   }
 
-  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied(events: readonly TaskEvent[], atMs: number): void {
     if (this.#names.size === 0) return;
-    for (const event of listAppliedEvents(content, results)) {
+    for (const event of events) {
       if (event.type === 'TaskCreated') this.#trackUnsent(event);
       if (event.type === 'TaskCancelled' || event.type === 'TaskRemoved') this.#unsent.delete(event.taskId);
       const isFailure = event.type === 'AttemptFailed' || event.type === 'ExecutionFailed';
       if (!isFailure && event.type !== 'ExecutionSucceeded') continue;
       this.#unsent.delete(event.taskId);
       const task = this.#options.projection.entities.task(event.taskId);
-      if (task !== undefined && this.#isAlert(task))
-        record(this.#term.outcomes, task, isFailure ? event : null, content.atMs);
+      if (task !== undefined && this.#isAlert(task)) record(this.#term.outcomes, task, isFailure ? event : null, atMs);
     }
   }
 

@@ -1,4 +1,5 @@
-import { type ApplyResult, type EntryContent, type LogDecision, listAppliedEvents } from '../../tasks/log/entry.ts';
+import type { TaskEvent } from '../../tasks/evolve/event.ts';
+import type { LogDecision } from '../../tasks/log/entry.ts';
 import {
   DEADLINE_ROW_EXPIRY_MAX_MS,
   DEADLINE_ROW_EXPIRY_MIN_MS,
@@ -58,9 +59,9 @@ export class SuccessMonitor implements LeaderService {
     return this.#nextAtMs !== null && this.#options.clock.nowMs() >= this.#nextAtMs;
   }
 
-  onApplied(content: EntryContent, results: readonly ApplyResult[]): void {
+  onApplied(events: readonly TaskEvent[]): void {
     if (this.#nextAtMs === null) return;
-    for (const event of listAppliedEvents(content, results))
+    for (const event of events)
       if (event.type === 'SuccessExpected' && event.watch !== null)
         this.#nextAtMs = Math.min(this.#nextAtMs, event.watch.checkAtMs);
   }

@@ -1,7 +1,6 @@
 import { resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
-import { type ApplyResult, type EntryContent, listAppliedEvents } from '../../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { parseTargetKeys } from '../../tasks/retries/outage.ts';
 import { isTimeoutError, RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
@@ -87,10 +86,9 @@ export class PathLatencyCollector {
   }
 
   /** Called after the entry was applied to the state. */
-  applied(content: EntryContent, results: readonly ApplyResult[]): void {
-    const { atMs } = content;
+  applied(events: readonly TaskEvent[], atMs: number): void {
     if (this.#sinceMs === 0 || atMs < this.#sinceMs) this.#sinceMs = atMs;
-    for (const event of listAppliedEvents(content, results)) this.#count(event, atMs);
+    for (const event of events) this.#count(event, atMs);
   }
 
   /** Called when a snapshot has replaced the state. The entries that it covers were not counted. */

@@ -1,7 +1,6 @@
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
-import { type ApplyResult, type EntryContent, listAppliedEvents } from '../../tasks/log/entry.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { isTimeoutError, RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import type { TaskDefinition } from '../../tasks/task.ts';
@@ -143,11 +142,11 @@ export class StatisticsCollector {
   }
 
   /** Called after the entry was applied to the state. */
-  applied(content: EntryContent, results: readonly ApplyResult[]): void {
+  applied(events: readonly TaskEvent[], atMs: number): void {
     // This is the first entry of a new log.
-    if (this.#sinceMs === 0) this.#sinceMs = content.atMs;
-    const buckets = [this.#series.hour.at(content.atMs), this.#series.day.at(content.atMs)];
-    for (const event of listAppliedEvents(content, results)) {
+    if (this.#sinceMs === 0) this.#sinceMs = atMs;
+    const buckets = [this.#series.hour.at(atMs), this.#series.day.at(atMs)];
+    for (const event of events) {
       if (event.type === 'ClockJumped' && event.toMs < event.fromMs)
         for (const window of WINDOWS) this.#series[window].dropAfter(event.toMs);
       this.#count(event, buckets);

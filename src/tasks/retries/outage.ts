@@ -69,13 +69,11 @@ interface Failure {
   readonly retryAfterMs?: number | null;
 }
 
-/** Whether a path segment is probably an id or a secret rather than a fixed part of the route. */
-const isVariableSegment = (segment: string): boolean => /[0-9]/.test(segment) || segment.length > LONG_SEGMENT_CHARS;
-const LONG_SEGMENT_CHARS = 24;
+/** Matches a path segment that is probably an id or a secret: it has more than 24 characters, or a digit. */
+const VARIABLE_SEGMENT = /(?<![^/])(?:[^/]{25,}|[^/]*[0-9][^/]*)/g;
 
 /** Replaces the ids in a URL path with `*`. The result is part of target names, which are stored and public. */
-export const normalizePathIds = (pathname: string): string =>
-  pathname.replace(/[^/]+/g, (segment) => (isVariableSegment(segment) ? '*' : segment));
+export const normalizePathIds = (pathname: string): string => pathname.replace(VARIABLE_SEGMENT, '*');
 
 const MAIL_ROUTE = `${MAIL_TARGET}/`;
 

@@ -33,7 +33,7 @@ import { isNodeLocalOperation, redactForAudit } from '../../../src/tasks/cluster
 import { type Command, type CommandId, createRefusal, type PutTask } from '../../../src/tasks/decide/command.ts';
 import { type DecisionContext, decideChange, decideCreate } from '../../../src/tasks/decide/decide.ts';
 import { planPut } from '../../../src/tasks/decide/put.ts';
-import { applyEntry, type EntryContent } from '../../../src/tasks/log/entry.ts';
+import { applyEntry, type EntryContent, listAppliedEvents } from '../../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { getNamespacedKey, toNamespacedKey } from '../../../src/tasks/namespaced-key.ts';
 import { decideAttempt, decideClaim } from '../../../src/tasks/runs/claim.ts';
@@ -92,10 +92,10 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
   const apply = (pairs: EntryContent['pairs']): void => {
     const atMs = Math.max(clock.nowMs(), state.meta().logTimeMs);
     const content = { v: ENTRY_VERSION, atMs, pairs };
-    const results = applyEntry(state, content);
-    statistics.applied(content, results);
-    pathLatency.applied(content, results);
-    jobs.applied(content, results, true);
+    const events = listAppliedEvents(content, applyEntry(state, content));
+    statistics.applied(events, atMs);
+    pathLatency.applied(events, atMs);
+    jobs.applied(events, atMs, true);
   };
 
   const contextOf = (by: string): DecisionContext => ({

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import type { SchedulerNode } from '../../../src/node/api.ts';
 import { StatisticsCollector } from '../../../src/node/observability/statistics.ts';
-import type { ApplyResult } from '../../../src/tasks/log/entry.ts';
+import { type ApplyResult, listAppliedEvents } from '../../../src/tasks/log/entry.ts';
 import { by, createTaskOn, startReadyNode } from '../../harness/running-node.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
@@ -52,7 +52,7 @@ test('responses that take a second or more count as slow for their target, but j
   const collect = (results: readonly ApplyResult[]) => {
     const entry = given.entries.at(-1);
     assert.ok(entry);
-    statistics.applied(entry, results);
+    statistics.applied(listAppliedEvents(entry, results), entry.atMs);
   };
   for (const [outcome, tookMs] of [
     [responseOutcome(500), 3_000],

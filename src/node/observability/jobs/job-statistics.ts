@@ -2,7 +2,6 @@ import { jobTypeUrlOf } from '../../../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../../../tasks/entities.ts';
 import type { TaskEvent } from '../../../tasks/evolve/event.ts';
 import { countAttempts } from '../../../tasks/execution.ts';
-import { type ApplyResult, type EntryContent, listAppliedEvents } from '../../../tasks/log/entry.ts';
 import { BacklogTrends } from './backlog-trends.ts';
 import { ACTIVITY_STEP_MS, JobActivity } from './job-activity.ts';
 import { JobMetrics } from './job-metrics.ts';
@@ -32,13 +31,12 @@ export class JobStatistics {
   }
 
   /** Called after the entry was applied to the state. */
-  applied(content: EntryContent, results: readonly ApplyResult[], isOwnEntry: boolean): void {
-    const { atMs } = content;
+  applied(events: readonly TaskEvent[], atMs: number, isOwnEntry: boolean): void {
     if (Math.abs(atMs - this.#evictedAtMs) >= ACTIVITY_STEP_MS) {
       this.#evictedAtMs = atMs;
       for (const { types } of [this.activity, this.metrics]) types.evictIdle(atMs);
     }
-    for (const event of listAppliedEvents(content, results)) if (isResult(event)) this.#count(event, atMs, isOwnEntry);
+    for (const event of events) if (isResult(event)) this.#count(event, atMs, isOwnEntry);
   }
 
   #count(event: ResultEvent, atMs: number, isOwnEntry: boolean): void {
