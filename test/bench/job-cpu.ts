@@ -38,6 +38,8 @@ interface Options {
 
 interface Phase {
   readonly name: string;
+  /** The phase lasts for a fixed time, so all its rounds come last. */
+  readonly isTimed?: true;
   /** Does the work that is not measured. */
   prepare?(version: Version): Promise<void>;
   /** Does the measured work, and returns the number of jobs or tasks. */
@@ -58,6 +60,7 @@ function createTaskPhases(count: number): readonly Phase[] {
   return [
     {
       name: 'createTask',
+      isTimed: true,
       run: async ({ node }) => (await measureCreations([node], CALLERS, CREATION_SECONDS)).responses,
     },
     {
@@ -233,12 +236,14 @@ export async function benchJobCpu(args: readonly string[]): Promise<void> {
 
   const samples: Sample[] = [];
   // Round 0 is the warm-up.
-  for (let round = 0; round <= rounds; round += 1) {
-    for (const phase of phases) {
-      for (const version of round % 2 === 0 ? versions : versions.toReversed()) {
-        const sample = await runPhase(version, phase, `bench-${round}`, profileDir);
-        if (round > 0) samples.push(sample);
-      }
+  const steps = Array.from({ length: rounds + 1 }, (_, round) => phases.map((phase) => ({ round, phase }))).flat();
+  // A faster version creates more tasks in its time, and would pay for their larger state in every later phase.
+  for (const { round, phase } of steps.toSorted(
+    (a, b) => Number(a.phase.isTimed ?? 0) - Number(b.phase.isTimed ?? 0),
+  )) {
+    for (const version of round % 2 === 0 ? versions : versions.toReversed()) {
+      const sample = await runPhase(version, phase, `bench-${round}`, profileDir);
+      if (round > 0) samples.push(sample);
     }
   }
   printTable(versions, samples, options);
