@@ -58,6 +58,7 @@ export class Node implements SchedulerNode {
       services: leader.services,
       retention: this.#node.retention,
       stallMonitor: this.#node.stallMonitor,
+      upstreamMonitor: this.#node.upstreamMonitor,
       replica,
       leadership,
       clock,
@@ -74,7 +75,8 @@ export class Node implements SchedulerNode {
   poll: SchedulerNode['poll'] = (...args) => this.#node.pollRelay.poll(...args);
   recordProgress: SchedulerNode['recordProgress'] = (...args) => this.#node.pollServer.progress.recordByRunId(...args);
   report: SchedulerNode['report'] = (...args) => this.#node.requests.jobReports.handleReport(...args);
-  dryRun: SchedulerNode['dryRun'] = (commands, { by }, assumed) => this.#node.requests.dryRun(commands, by, assumed);
+  dryRun: SchedulerNode['dryRun'] = (commands, { by }, ...assumed) =>
+    this.#node.requests.dryRun(commands, by, ...assumed);
   read: SchedulerNode['read'] = (...args) => this.#node.requests.reader.read(...args);
   view: SchedulerNode['view'] = (...args) => this.#node.requests.reader.view(...args);
   operate: SchedulerNode['operate'] = (...args) => this.#node.requests.adminService.operate(...args);

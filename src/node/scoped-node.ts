@@ -72,11 +72,12 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     // Submitted individually, because the tags of each task must be checked.
     submitMany: (commands, context) =>
       Promise.all(commands.map(async (command) => toBulkItemOutcome(await submit(command, context)))),
-    async dryRun(commands, context, assumed) {
+    async dryRun(commands, context, assumed, assumedKeys) {
       const results = await node.dryRun(
         commands.map((command) => scopeCommand(command)),
         context,
         assumed,
+        assumedKeys,
       );
       if (!results.ok) return results;
       const redacted = results.value.map(async (one, at) => {

@@ -6,6 +6,7 @@ import type { Retention } from './leader/retention.ts';
 import type { ServiceRunner } from './leader/service-runner.ts';
 import type { StallMonitor } from './leader/stall-monitor.ts';
 import type { SuccessMonitor } from './leader/success-monitor.ts';
+import type { UpstreamMonitor } from './leader/upstream-monitor.ts';
 import type { NodeContext } from './replication/node-context.ts';
 import type { Scheduler } from './scheduler/scheduler.ts';
 
@@ -16,6 +17,7 @@ interface IdleWaiterOptions extends Pick<NodeContext, 'projection' | 'replica' |
   readonly notifier: OutageNotifier;
   readonly successMonitor: SuccessMonitor;
   readonly stallMonitor: StallMonitor;
+  readonly upstreamMonitor: UpstreamMonitor;
   readonly dispatcher: Dispatcher;
   readonly resultHandler: ResultHandler;
 }
@@ -45,17 +47,18 @@ export class IdleWaiter {
   async waitUntilIdle(untilMs: number): Promise<number | null> {
     const { projection, replica, leadership, clock, scheduler, services, notifier, successMonitor, dispatcher } =
       this.#options;
-    const { stallMonitor } = this.#options;
+    const { stallMonitor, upstreamMonitor } = this.#options;
     const isBusy = (): boolean =>
       scheduler.isBusy ||
       services.isRunning(notifier.name) ||
       services.isRunning(successMonitor.name) ||
       services.isRunning(stallMonitor.name) ||
+      services.isRunning(upstreamMonitor.name) ||
       dispatcher.inFlightCount > 0;
     for (let wasBusy = true; wasBusy; ) {
       // The barrier forces a turn, which claims the due runs.
       await replica.readBarrier();
-      wasBusy = isBusy() || stallMonitor.isDue();
+      wasBusy = isBusy() || stallMonitor.isDue() || upstreamMonitor.isDue();
       while (isBusy() && leadership.mayDecide) {
         dispatcher.flushResults();
         await this.#sleep();
@@ -68,11 +71,9 @@ export class IdleWaiter {
     const recoveryAtMs = notifier.hasPendingRecovery
       ? Math.ceil(clock.nowMs() + Math.max(1, services.msUntilRun(notifier.name)))
       : null;
-    const nextAtMs = Math.min(
-      ...[next?.dueAtMs, scheduler.nextUnblockAtMs, recoveryAtMs, successMonitor.nextAtMs, stallMonitor.nextAtMs].map(
-        (atMs) => atMs ?? Number.POSITIVE_INFINITY,
-      ),
-    );
+    const checksAtMs = [successMonitor, stallMonitor, upstreamMonitor].map((monitor) => monitor.nextAtMs);
+    const timesMs = [next?.dueAtMs, scheduler.nextUnblockAtMs, recoveryAtMs, ...checksAtMs];
+    const nextAtMs = Math.min(...timesMs.map((atMs) => atMs ?? Number.POSITIVE_INFINITY));
     return nextAtMs <= untilMs ? nextAtMs : null;
   }
 

@@ -72,6 +72,8 @@ export interface StateMeta extends ClusterSettings {
   readonly stoppedHandlers?: readonly StoppedHandler[];
   /** Absent until the size limit deletes a task. Since entry version 16. */
   readonly shortenedHistory?: ShortenedHistory;
+  /** A task has had `after`. Until then, nothing looks for links (U9). Since entry version 18. */
+  readonly hasLinks?: true;
 }
 
 export interface StoppedHandler {

@@ -63,7 +63,7 @@ const SPECS = {
     label: 'counters',
     isExported: false,
     tables: ['meta'],
-    fields: ['lastTaskId', 'logTimeMs', 'nodes', 'runsConvertedThrough', 'shortenedHistory'],
+    fields: ['lastTaskId', 'logTimeMs', 'nodes', 'runsConvertedThrough', 'shortenedHistory', 'hasLinks'],
   },
   expectations: { label: 'expectations', isExported: false, keyPrefix: 'expected\n' },
   ledgers: { label: 'ledgers', isExported: false, keyPrefix: 'ledger\n' },

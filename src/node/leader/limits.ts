@@ -74,3 +74,12 @@ export const RUN_CONVERSION_BATCH_ROWS = 10_000;
 export const STALL_CHECK_PAGE_SIZE = 32;
 /** How long the alert of a stalled run is postponed during a pause or a rolling upgrade. */
 export const STALL_CHECK_POSTPONE_MS = 300_000;
+
+/** How many tasks with `after` are checked together. */
+export const UPSTREAM_CHECK_BATCH_SIZE = 100;
+/** The delay before such a task is checked again, if a decision about it has had no effect. */
+export const UPSTREAM_CHECK_RETRY_MS = 200;
+/** How many of an upstream task's newest runs a check reads. The ledger has the outcomes of older scheduled runs. */
+export const UPSTREAM_RUNS_MAX = 20;
+/** How many pages of that ledger a check reads for an old run. An outcome in an older page counts as missed. */
+export const UPSTREAM_LEDGER_PAGES_MAX = 64;

@@ -208,7 +208,8 @@ export class StatisticsCollector {
     if (event.startedAtMs === null || event.attempt !== 1) return null;
     const execution = this.#entities.execution(event.taskId, event.run);
     if (execution === undefined || execution.trigger === 'backfill') return null;
-    return (this.#health?.breakerOf(definition) ?? null) === null ? event.startedAtMs - execution.scheduledAtMs : null;
+    const dueAtMs = execution.releasedAtMs ?? execution.scheduledAtMs;
+    return (this.#health?.breakerOf(definition) ?? null) === null ? event.startedAtMs - dueAtMs : null;
   }
 }
 

@@ -33,3 +33,9 @@ export const HEALTH_SCAN_MAX = 2_000;
 export const INCIDENTS_MAX = 100;
 /** After this time, a health read continues without the leader's response. */
 export const HEALTH_LEADER_WAIT_MS = 1_000;
+
+/** How many inherited schedules change in the same decision as their source, and how long that decision may become. */
+export const INHERITED_UPDATES_MAX = 200;
+export const INHERITED_UPDATES_CHARS_MAX = 192 * 1_024;
+/** After this many attempts, the source changes alone, so that busy dependent tasks cannot make its write fail (U9). */
+export const INHERITED_UPDATE_ATTEMPTS_MAX = DECISION_ATTEMPTS_MAX / 2;

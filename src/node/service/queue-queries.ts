@@ -138,5 +138,5 @@ function dueSinceMs(subject: TaskSummary | Execution): number | null {
   if (!hasOpenAttempt(subject)) return null;
   const last = attempts.at(-1);
   if (last !== undefined && last.number > 1) return Math.max(last.claimedAtMs, scheduledAtMs);
-  return trigger === 'schedule' ? scheduledAtMs : createdAtMs;
+  return subject.releasedAtMs ?? (trigger === 'schedule' ? scheduledAtMs : createdAtMs);
 }

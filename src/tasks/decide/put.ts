@@ -9,6 +9,7 @@ import { hasReachedMaxRuns, nextDueMs } from '../occurrences/due-times.ts';
 import { isSameSchedule, isSameSeries } from '../occurrences/same-schedule.ts';
 import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from '../retention/purged-tasks.ts';
 import type { Callback, Task, TaskDefinition } from '../task.ts';
+import { keepInheritedSchedule } from '../upstream/linked-schedule.ts';
 import type { PutTask, Refusal, TaskChanges, TaskDraft } from './command.ts';
 import { checkConditions } from './conditions.ts';
 import { buildDefinition, type DecisionContext, definitionToDraft, parseUpdatedSchedule } from './decide.ts';
@@ -35,7 +36,8 @@ export function planPut(
   purged: PurgedTaskRuns | null = null,
   isFollowUp = false,
 ): Result<PutPlan, Refusal> {
-  const { draft, version } = command;
+  const { version } = command;
+  const draft = command.draft.after == null ? command.draft : keepInheritedSchedule(command.draft, holder?.definition);
   const task = holder !== undefined && isInScope(holder, command) ? holder : undefined;
   if (holder?.finishedAtMs === null && task === undefined) return refused(createOutOfScopeKeyRefusal(draft.key));
   const conditionFailure = checkConditions(version, task);
@@ -127,6 +129,7 @@ export const pickChanges = (fields: readonly TaskDraftKey[], draft: TaskDraft): 
   ...Object.fromEntries(fields.map((field) => [field, draft[field] ?? null])),
   ...(draft.trace === undefined ? {} : { trace: draft.trace }),
   ...(draft.ifPast === undefined ? {} : { ifPast: draft.ifPast }),
+  ...(draft.inherited !== undefined && fields.includes('schedule') && { inherited: draft.inherited }),
 });
 
 /** The fields that differ between two definitions. */
@@ -135,7 +138,8 @@ export function changedFields(before: TaskDefinition, after: TaskDefinition): re
   const other = definitionToDraft(after);
   const fields = [...new Set([...Object.keys(one), ...Object.keys(other)])] as TaskDraftKey[];
   return fields.filter((field) => {
-    if (field === 'hasTaskUrl') return false;
+    if (field === 'hasTaskUrl' || field === 'inherited') return false;
+    if (field === 'schedule') return one.schedule !== other.schedule || !isDeepEqual(one.inherited, other.inherited);
     // Another kind counts as a change of the timeout.
     if (field === 'timeoutKind') return false;
     if (field === 'timeoutMs') return one.timeoutMs !== other.timeoutMs || one.timeoutKind !== other.timeoutKind;

@@ -6,8 +6,11 @@ import { TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { removeBackfill } from '../occurrences/backfill.ts';
 import { mayCalendarAddRuns, pruneSentEarlySpans } from '../occurrences/due-times.ts';
+import { hasSameOccurrences } from '../occurrences/same-schedule.ts';
 import { findOutageSkipRecord } from '../retries/recorded-outages.ts';
 import type { Task, TaskRecord } from '../task.ts';
+import { clearBlock, removeAwaitingRun } from '../upstream/evolve-waits.ts';
+import { isInherited } from '../upstream/upstream.ts';
 import type { DueTimesSkipped, TaskUpdated } from './event.ts';
 import { produce } from './produce.ts';
 import { appendRecord, buildTaskHistory, createCompletionRecord } from './task-history.ts';
@@ -41,8 +44,9 @@ export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['typ
     nextAtMs,
     records: trimCallbackHistory(appendRecord(earlier, record)),
   };
-  if (transition !== 'CANCEL') return updated;
-  const { backfills: _backfills, ...rest } = updated;
+  const hasLostBlocker = task.blocked !== undefined && definition.after?.includes(task.blocked.key) !== true;
+  if (transition !== 'CANCEL') return hasLostBlocker ? clearBlock(updated) : updated;
+  const { backfills: _backfills, awaitingRuns: _awaiting, blocked: _blocked, ...rest } = updated;
   return { ...rest, nextAtMs: null, openRuns: [], finishedAtMs: atMs };
 }
 
@@ -51,7 +55,9 @@ export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['typ
  * because they may be long or contain secrets.
  */
 function previousScheduleFields(old: Schedule, next: Schedule): Pick<TaskRecord, 'before'> {
-  const schedule = old.format === next.format ? {} : { schedule: old.format };
+  // An inherited schedule keeps its text when its times change.
+  const isSame = old.format === next.format && (old === next || !isInherited(old) || hasSameOccurrences(old, next));
+  const schedule = isSame ? {} : { schedule: old.format };
   const isMoved = old.kind === 'cron' && !(next.kind === 'cron' && next.timezone === old.timezone);
   const before = { ...schedule, ...(isMoved ? { timezone: old.timezone } : {}) };
   return Object.keys(before).length === 0 ? {} : { before };
@@ -89,7 +95,8 @@ export function addOpenRun(
  * the entry version: older members store the completion record immediately.
  */
 export function closeRun(task: Task, run: number, atMs: number, version: number): Task {
-  const closed = removeBackfill({ ...task, openRuns: task.openRuns.filter((open) => open !== run) }, run);
+  const left = removeBackfill({ ...task, openRuns: task.openRuns.filter((open) => open !== run) }, run);
+  const closed = left.awaitingRuns === undefined ? left : removeAwaitingRun(left, run);
   // A calendar change reopens a completed task as scheduled, which would undo the pause.
   if (task.state === 'paused' && version >= FEATURE_LEVELS.lastingPauses && mayCalendarAddRuns(task)) return closed;
   return finishIfDone(closed, atMs, version < FEATURE_LEVELS.runs);

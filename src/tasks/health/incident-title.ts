@@ -1,5 +1,6 @@
 import { formatTarget } from '../callbacks/target-filter.ts';
 import { describeAttemptError } from '../runs/attempt-errors.ts';
+import { describeBlockCause } from '../upstream/upstream.ts';
 import type { CauseKind } from './health-states.ts';
 
 /** The fields of an incident in `GET /v1/health` that its title is made of. */
@@ -13,6 +14,7 @@ interface ReportedIncident {
   readonly heartbeats_stopped?: boolean;
   readonly interrupted?: boolean;
   readonly long_requests?: string;
+  readonly upstream?: string;
   readonly task_count: number;
   readonly tasks: readonly {
     readonly id: string;
@@ -56,7 +58,8 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'no_sender':
       return 'No node is available to send callbacks';
     case 'queued':
-      return 'Runs are late, and the cause is not known';
+      if (incident.upstream === undefined) return 'Runs are late, and the cause is not known';
+      return `Blocked by upstream task ${incident.upstream}, which ${describeBlockCause(incident.cause)}`;
   }
 }
 

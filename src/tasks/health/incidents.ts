@@ -107,7 +107,15 @@ const isOutage = ({ cause }: Incident): boolean => cause.kind === 'target_down' 
 function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
   const problems = tasks.flatMap(listProblems).sort((a, b) => a.sinceMs - b.sinceMs);
   const groups = Map.groupBy(problems, ({ cause }) =>
-    JSON.stringify([cause.kind, cause.target, cause.limit, cause.job, cause.errorType ?? cause.detail, cause.isSilent]),
+    JSON.stringify([
+      cause.kind,
+      cause.target,
+      cause.limit,
+      cause.job,
+      cause.errorType ?? cause.detail,
+      cause.isSilent,
+      cause.upstream,
+    ]),
   );
   const incidents = [...groups.values()].map((group): Incident => {
     const { cause, state } = group.reduce((worst, one) => (rankOf(one) < rankOf(worst) ? one : worst));

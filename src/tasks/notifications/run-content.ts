@@ -1,6 +1,7 @@
 import { toSingleLine } from '../../lib/text/untrusted-text.ts';
 import { destinationOf, originOf } from '../callbacks/destination.ts';
 import { CUT_MARK, maskValues } from '../callbacks/redact-secrets.ts';
+import type { RunStalled } from '../evolve/event.ts';
 import { TASK_FIELDS } from '../fields/task-fields.ts';
 import { getJobType } from '../jobs/job-type.ts';
 import { maskUrl } from '../retries/outage.ts';
@@ -38,7 +39,7 @@ function buildRunBody(
     type: `execution.${isRecovery ? 'recovered' : state}`,
     task: { id: taskId, namespace, key, name, tags, description },
     execution: { id: executionId, run, state, scheduled_at: scheduled, attempts: attemptsOf(execution, end) },
-    ...(end.type === 'RunStalled' ? { retrying: true } : {}),
+    ...(end.type === 'RunStalled' ? { retrying: true, upstream: end.upstream } : {}),
     reason: reasonOf(end),
     error: thrownErrorOf(end),
     response: !('status' in end) || end.status === null ? null : { status: end.status, excerpt: end.excerpt },
@@ -130,12 +131,18 @@ function formatDetails(definition: DefinitionSummary): string {
   return details === '' ? '' : ` (${details})`;
 }
 
+const isBlocked = (end: RunEndEvent): end is RunStalled & Required<Pick<RunStalled, 'upstream'>> =>
+  end.type === 'RunStalled' && end.upstream !== undefined;
+
+const BLOCKED_SUBJECT = 'has been blocked for an hour';
+
 function formatRunText(subject: TaskSummary, run: EndedRun, end: RunEndEvent, isRecovery: boolean): string {
   const { definition, state } = subject;
   const task = `Task ${formatTaskLabel(subject)}${formatDetails(definition)}`;
   if (end.type === 'ExecutionSucceeded') return `${task} ${isRecovery ? 'has recovered' : 'has succeeded'}`;
   if (end.type === 'SuccessMissed')
     return `${task} has not succeeded ${formatSuccessDeadline(definition.expect)}${state === 'paused' ? ': it is paused' : ''}`;
+  if (isBlocked(end)) return `${task} ${BLOCKED_SUBJECT}: ${end.excerpt}`;
   if (end.type === 'RunStalled')
     return `${task} has been failing for an hour, and is still being retried: ${describeFailure(subject, end)}`;
   const ended = end.type === 'ExecutionFailed' ? 'has failed' : 'may have failed';
@@ -167,6 +174,8 @@ const SUBJECT_BY_EVENT = {
   RunStalled: 'has been failing for an hour',
 } as const;
 
+const formatSubject = (end: RunEndEvent): string => (isBlocked(end) ? BLOCKED_SUBJECT : SUBJECT_BY_EVENT[end.type]);
+
 const formatMinute = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 
 export const buildRunMessage = (
@@ -180,7 +189,7 @@ export const buildRunMessage = (
   body: buildRunBody(task, run, end, isRecovery),
   text: formatRunText(task, run, end, isRecovery),
   linkableWords: listLinkableWords(formatDetails(task.definition), task.definition.callback.url),
-  subject: `Task ${formatShortLabel(task)} ${isRecovery ? 'has recovered' : SUBJECT_BY_EVENT[end.type]}`,
+  subject: `Task ${formatShortLabel(task)} ${isRecovery ? 'has recovered' : formatSubject(end)}`,
   details: `Due: ${formatMinute(run.scheduledAtMs)}\nHistory: xcron task history ${task.taskId}`,
 });
 

@@ -8,6 +8,7 @@ import { describeOutageWait, type Outage } from '../retries/outage.ts';
 import { waitStartedAtMs } from '../retries/retry-policy.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
 import type { TaskSummary } from '../task-summary.ts';
+import { awaitsUpstream } from '../upstream/upstream.ts';
 
 /**
  * A run of a recurring task is stalled if it has been failing, or held by a circuit breaker, for an hour. It keeps
@@ -85,7 +86,7 @@ function findFailingRun(task: TaskSummary, execution: Execution, fromMs: number)
 }
 
 function findHeldRun(task: TaskSummary, execution: Execution, fromMs: number, { outage }: StallFacts): Stall | null {
-  if (outage === null || execution.state !== 'waiting') return null;
+  if (outage === null || execution.state !== 'waiting' || awaitsUpstream(execution)) return null;
   const sinceMs = Math.max(fromMs, waitStartedAtMs(execution), outage.sinceMs);
   return stallOfRun(task, execution, sinceMs, causeOfOutage(outage));
 }

@@ -163,6 +163,10 @@ function missingRunsSinceMs({ records, lastSuccessMs = 0 }: Task): number {
 const uncountOneRun = (task: Task): Task =>
   task.scheduledRuns === undefined ? task : { ...task, scheduledRuns: task.scheduledRuns - 1 };
 
+/** Returns the due time that a task at its `max_runs` gains if this run is skipped. Null for any other task. */
+export const findDueTimeFreedBySkip = (task: Task, { scheduledAtMs }: Execution, planner: SchedulePlanner) =>
+  hasReachedMaxRuns(task) ? nextDueMs(uncountOneRun(task), task.lastScheduledAtMs ?? scheduledAtMs, planner) : null;
+
 /**
  * Decides for an unclaimed due time. Later due times of the task wait behind it. When the target recovers, the misfire
  * policy applies to all of them.
@@ -215,8 +219,7 @@ function endSupersededRun(task: Task, execution: Execution, given: BacklogContex
   };
   if (hoursSince(firstMs, nextMs) > hoursSince(firstMs, scheduledAtMs))
     return failWaitingRun(task, execution, context, [missed]);
-  const afterMs = task.lastScheduledAtMs ?? scheduledAtMs;
-  const extraDueMs = hasReachedMaxRuns(task) ? nextDueMs(uncountOneRun(task), afterMs, context.planner) : null;
+  const extraDueMs = findDueTimeFreedBySkip(task, execution, context.planner);
   return {
     kind: 'ends',
     run: execution,

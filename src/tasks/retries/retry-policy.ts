@@ -61,9 +61,9 @@ const isDefaultPolicy = (retry: RetryPolicy): boolean =>
 export const hasDefaultAttempts = (retry: RetryPolicy): boolean =>
   retry.attempts === DEFAULT_RETRY_POLICY.attempts || isDefaultPolicy(retry);
 
-/** When the run was created or last retried manually. A missed run may have been due long before this. */
-export const runStartedAtMs = ({ createdAtMs, revivedAtMs = 0 }: Execution): number =>
-  Math.max(createdAtMs, revivedAtMs);
+/** When the run was created, released or last retried manually. A missed run may have been due long before this. */
+export const runStartedAtMs = ({ createdAtMs, revivedAtMs = 0, releasedAtMs = 0 }: Execution): number =>
+  Math.max(createdAtMs, revivedAtMs, releasedAtMs);
 
 /** When the run began to need its target. A snooze can be longer than a run may wait in an outage. */
 export const waitStartedAtMs = (execution: Execution): number =>

@@ -249,8 +249,9 @@ export function decideSkipMissedRun(task: Task, execution: Execution, context: M
   const why = findUnsentReason(execution);
   // The run already counts towards `maxRuns`, so skipping it would end the task with too few runs.
   if (task.definition.maxRuns !== undefined && !isPastScheduleEnd(task, scheduledAtMs, context)) return null;
-  // A run that was retried manually in the meantime is never skipped.
-  if (task.state !== 'scheduled' || why === null || execution.revivedAtMs !== undefined) return null;
+  // A run that was retried manually or released by its upstream tasks in the meantime is never skipped.
+  if (task.state !== 'scheduled' || why === null || (execution.revivedAtMs ?? execution.releasedAtMs) !== undefined)
+    return null;
   if (
     misfireSkipThroughMs(task, scheduledAtMs, context) === null &&
     !isSupersededByLaterMisfires(task, execution, context)

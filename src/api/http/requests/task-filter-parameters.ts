@@ -41,6 +41,7 @@ export const TASK_FILTER_PARAMETERS = {
   ),
   limit_name: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that use this limit. It is as slow as `search`.'),
   calendar: optionalText(RESOURCE_NAME_CHARS_MAX, 'Tasks that have a calendar of this name in `except`.'),
+  upstream: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key in `after`.'),
 };
 
 /** Only for the list. A bulk action for order 482 would also change order 14820. */
@@ -72,7 +73,7 @@ type FilterFields = { readonly [Field in keyof typeof TASK_FILTER_PARAMETERS | '
  * caller must also apply `isQueued`.
  */
 export function parseTaskFilter(fields: FilterFields, path = ''): Result<TaskFilter, ApiError> {
-  const { state, tag, key, name, app, job, group, search, target, limit_name: limit, calendar } = fields;
+  const { state, tag, key, name, app, job, group, search, target, limit_name: limit, calendar, upstream } = fields;
   const [createdFromMs, createdToMs] = [fields.created_from, fields.created_to].map((text) =>
     text === undefined ? undefined : parseRfc3339(text),
   );
@@ -88,6 +89,7 @@ export function parseTaskFilter(fields: FilterFields, path = ''): Result<TaskFil
     ...(target === undefined ? {} : { target }),
     ...(limit === undefined ? {} : { limit }),
     ...(calendar === undefined ? {} : { calendar }),
+    ...(upstream === undefined ? {} : { upstream }),
     ...(fields.queued === undefined ? {} : { excludesFinished: true, requiresOneTimeJob: true }),
     name,
     app,

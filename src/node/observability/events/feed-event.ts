@@ -145,6 +145,25 @@ function detailsOf(event: PublishedEvent): EventDetails {
         execution_id: event.executionId,
         ...(event.backfill === undefined ? {} : { scheduled_at: formatTimestamp(event.backfill.scheduledAtMs) }),
       };
+    case 'ExecutionOpened':
+      return {
+        task_id: event.taskId,
+        run: event.run,
+        execution_id: event.executionId,
+        scheduled_at: formatTimestamp(event.scheduledAtMs),
+        next_at: formatTimestamp(event.nextAtMs),
+      };
+    case 'UpstreamChecked':
+      return {
+        task_id: event.taskId,
+        run: event.run,
+        upstream: event.upstream.map(({ key, state, executionId = null }) => ({
+          key,
+          state,
+          execution_id: executionId,
+        })),
+        released: event.isReleased === true,
+      };
     case 'DueTimesSkipped':
       return { task_id: event.taskId, from: formatTimestamp(event.fromMs), through: formatTimestamp(event.throughMs) };
     case 'ExecutionClaimed':
@@ -297,6 +316,8 @@ const KINDS = {
   TaskCancelled: true,
   TaskRemoved: true,
   ExecutionRequested: true,
+  ExecutionOpened: true,
+  UpstreamChecked: true,
   ExecutionRevived: true,
   DueTimeHurried: true,
   RunPutOff: true,

@@ -56,6 +56,7 @@ export class JobStatistics {
     series.durationSeconds.observe(durationMs / 1_000);
     const run = this.#entities.execution(event.taskId, event.run);
     if (run === undefined || countAttempts(run) > 1 || run.deferral !== undefined || run.trigger === 'backfill') return;
-    series.waitSeconds.observe(Math.max(0, startedAtMs - Math.max(run.scheduledAtMs, task.createdAtMs)) / 1_000);
+    const dueAtMs = run.releasedAtMs ?? Math.max(run.scheduledAtMs, task.createdAtMs);
+    series.waitSeconds.observe(Math.max(0, startedAtMs - dueAtMs) / 1_000);
   }
 }

@@ -18,6 +18,7 @@ import {
   parseTaskId,
   type TaskDefinition,
 } from '../../../tasks/task.ts';
+import { isInherited } from '../../../tasks/upstream/upstream.ts';
 
 /**
  * A task creation salvaged from a corrupt log entry. Any of its strings may be wrong, but it can be stored and
@@ -145,6 +146,8 @@ function repairCallback({ url, method, headers, body, isText: isPlain }: Callbac
  * or null if the text no longer parses.
  */
 function repairSchedule(definition: TaskDefinition, taskId: string, wrong: string[]): Schedule | null {
+  // It has no text to compare with. The upstream monitor corrects it if it differs from its source.
+  if (isInherited(definition.schedule)) return definition.schedule;
   const seed = getSeed(definition.schedule, taskId);
   const { schedule, timezone, dst } = definitionToDraft(definition);
   const within = qualifyCalendarNames(extractScheduleRestrictions(definition.schedule) ?? {}, definition);

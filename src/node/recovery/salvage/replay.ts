@@ -12,6 +12,7 @@ import { FIRST_RELEASED_ENTRY_VERSION } from '../../../tasks/log/entry-version.t
 import { getNamespacedKey } from '../../../tasks/namespaced-key.ts';
 import { isLaterTaskId, type Task, type TaskId } from '../../../tasks/task.ts';
 import { assignTaskKey } from '../../../tasks/task-key.ts';
+import { awaitsUpstream } from '../../../tasks/upstream/upstream.ts';
 import { APPLY_TIME_SLICE_MS } from '../../replication/limits.ts';
 import { findKeyOwner } from '../../replication/task-by-key.ts';
 import type { SalvagedEntry } from './log-reader.ts';
@@ -222,7 +223,10 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
     for (const one of executions) if (one.endedAtMs !== null || openRuns.includes(one.run)) entities.putExecution(one);
     // A one-off task lost its only due time along with its execution, so it becomes due again.
     const isDueAgain = task.state === 'scheduled' && task.nextAtMs === null && openRuns.length === 0;
-    entities.putTask({ ...task, openRuns, nextAtMs: isDueAgain ? task.lastScheduledAtMs : task.nextAtMs });
+    const { awaitingRuns: _, ...rest } = task;
+    const awaitingRuns = openRuns.filter((run) => executions.some((one) => one.run === run && awaitsUpstream(one)));
+    const nextAtMs = isDueAgain ? task.lastScheduledAtMs : task.nextAtMs;
+    entities.putTask({ ...rest, openRuns, nextAtMs, ...(awaitingRuns.length > 0 && { awaitingRuns }) });
   }
 
   async function drop(taskId: TaskId): Promise<void> {
@@ -389,6 +393,7 @@ function mergeTaskIntoMeta(meta: StateMeta, { task, executions }: SalvagedTask):
   }
   return {
     ...meta,
+    ...(task.definition.after !== undefined && { hasLinks: true }),
     nodes,
     lastTaskId: isLaterTaskId(taskId, meta.lastTaskId) ? taskId : meta.lastTaskId,
     logTimeMs: Math.max(meta.logTimeMs, updatedAtMs, ...executions.map(({ createdAtMs }) => createdAtMs)),

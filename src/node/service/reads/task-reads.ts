@@ -72,6 +72,15 @@ export const TASK_READS = {
     isList: true,
   }),
 
+  /** The unfinished tasks that match a filter with `upstream`. It costs no statement in a cluster without links (U9). */
+  dependentTasks: defineRead({
+    query: async ({ filter, limit }: Omit<TaskPageParams<TaskId>, 'after'>, { projection, signal }: ReadContext) =>
+      projection.entities.meta().hasLinks
+        ? projection.listTaskSummaries({ ...filter, excludesFinished: true }, null, limit, signal)
+        : [],
+    scope: narrowFilter,
+  }),
+
   wholeTasks: defineRead({ query: readWholeTasks, scope: narrowFilter, isList: true }),
 
   /** The view of each task that the caller has read, in the same order, with up to `runs` of its newest runs. */

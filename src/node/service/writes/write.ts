@@ -4,6 +4,7 @@ import type { DecisionContext } from '../../../tasks/decide/decide.ts';
 import type { Execution } from '../../../tasks/execution.ts';
 import type { LogDecision, Precondition } from '../../../tasks/log/entry.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { LinkGraph } from '../../../tasks/upstream/link-graph.ts';
 import type { NodeContext } from '../../replication/node-context.ts';
 import type { LeadershipLossPolicy, ProposalCallback } from '../../replication/proposal-queue.ts';
 import type { PutTaskResult, SubmitOutcome } from '../../rpc/outcomes.ts';
@@ -24,6 +25,8 @@ export interface Leader extends Pick<NodeContext, 'projection' | 'replica' | 'le
   readonly waitForSenders: (index: LogIndex, taskId: TaskId | null) => Promise<boolean>;
   readonly recallPreclaim: (execution: Execution) => boolean;
   readonly isFollowUp: (draft: TaskDraft, task: Task | undefined) => Promise<boolean>;
+  /** Resolves to null if this node no longer leads. */
+  readonly readLinks: () => Promise<LinkGraph | null>;
 }
 
 export interface Submission {

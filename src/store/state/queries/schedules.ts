@@ -3,6 +3,7 @@ import type { TaskId } from '../../../tasks/task.ts';
 import { isTableComplete, RECURRING_TASKS } from '../listed-tasks.ts';
 import type { DuePosition, ProjectionPage } from '../positions.ts';
 import { SEARCH_DEFINITIONS_MAX, SEARCH_ROWS_MAX } from '../projection-limits.ts';
+import { encodeUpstreamAsTag } from '../row-columns.ts';
 import { IS_RECURRING_SQL, selectSummary } from '../task-target.ts';
 import { IS_OVERDUE_SQL } from './failures.ts';
 import { prepareKeyset } from './keyset.ts';
@@ -64,6 +65,17 @@ export const SCHEDULE_QUERIES = {
           .all({ untilMs, limit });
       },
   ),
+
+  /** Lists the tasks that an upstream task blocks. It reads only the tasks with `after`. */
+  blockedTasks: defineFileQuery('new-flush', (database) => {
+    const blocked = database
+      .prepare<[string, number], TaskId>(
+        `SELECT CAST(id AS TEXT) FROM tags CROSS JOIN tasks ON id = task_id
+         WHERE tag = ? AND state = 'scheduled' AND iif(json_valid(status), status -> '$.blocked' IS NOT NULL, 0) LIMIT ?`,
+      )
+      .pluck();
+    return (limit: number) => blocked.all(encodeUpstreamAsTag(''), limit);
+  }),
 };
 
 const isSmall = (database: Database.Database, source: string, parameters: object = {}): boolean =>

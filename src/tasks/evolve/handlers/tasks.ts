@@ -28,6 +28,7 @@ export const taskHandlers = {
     const task = createTask(event, by, atMs);
     state.addTask(task);
     state.putMeta({ ...state.meta(), lastTaskId: taskId });
+    if (definition.after !== undefined) markLinked(state);
     if (idempotency !== undefined) state.putKey(toIdempotencyRecord(idempotency, taskId, atMs, version));
     const key = getNamespacedKey(definition);
     if (key === null) return;
@@ -46,6 +47,7 @@ export const taskHandlers = {
       if (before !== null) state.removeKey(encodeTaskKeyRowKey(before));
       if (key !== null) assignTaskKey(state, key, taskId, version);
     }
+    if (definition.after !== undefined) markLinked(state);
     const isReopened = task.finishedAtMs !== null && nextAtMs !== null;
     const commanded = applyTaskCommand(task, isReopened ? 'REOPEN' : 'UPDATE', { ...event, by, atMs });
     const updated =
@@ -85,6 +87,10 @@ export const taskHandlers = {
     state.putTask(pruneCarried(applyTaskCommand(task, 'CANCEL', { type, by, atMs })));
   },
 } satisfies Partial<Handlers>;
+
+function markLinked(state: EntityStore): void {
+  if (state.meta().hasLinks !== true) state.putMeta({ ...state.meta(), hasLinks: true });
+}
 
 /** The precondition `task-key-is-free` has loaded both rows. */
 function findKeyHolder(state: EntityStore, key: NamespacedKey): Task | undefined {

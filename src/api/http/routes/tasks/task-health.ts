@@ -32,6 +32,12 @@ export const incidentSchema = closedObject({
     Type.Boolean({ description: 'For `failed_runs`: true if stopping workers have interrupted the job repeatedly.' }),
   ),
   long_requests: longRequestsSchema,
+  upstream: Type.Optional(
+    Type.String({
+      description:
+        'For `queued`: the key of the upstream task that blocks the tasks. `cause` is then `failed`, `missed` or `paused`.',
+    }),
+  ),
   since: timestampSchema('When the outage began, or the first task was affected.'),
   task_count: countSchema('The number of affected tasks.'),
   blocked: countSchema('How many of them are held back, but have not failed.'),
@@ -144,6 +150,7 @@ const toIncidentJson = ({
   heartbeats_stopped: cause.isSilent,
   interrupted: cause.isInterrupted,
   long_requests: cause.longRequests,
+  upstream: cause.upstream,
   since: toTimestamp(sinceMs),
   task_count: taskCount,
   blocked: blockedCount,

@@ -84,7 +84,7 @@ import { type JsonText, RawJson } from '../../responses/raw-json.ts';
 import { listedTaskSchema, taskPageSchema, taskSchema } from '../../responses/schemas.ts';
 import { serializeTask, summarizeRun, type TaskJson, toTimestamp } from '../../responses/task-json.ts';
 import { type ApiContext, type ApiRequest, type ApiResponse, defineRoute, type PageResponse } from '../../route.ts';
-import { addWriteEffects, readTaskBeforePut } from './write-effects.ts';
+import { addActionEffects, addWriteEffects, readTaskBeforePut } from './write-effects.ts';
 
 /** /v1/tasks: create, put, update, read and list tasks, and the actions on a single task. */
 
@@ -665,7 +665,9 @@ function createActionRoute<Name extends 'pause' | 'resume'>(
     errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown', ...errors],
     async handle(request, context) {
       const done = await submitStateCommand(type, request, context);
-      return 'failed' in done ? done : buildTaskResponse(context.node, done);
+      if ('failed' in done) return done;
+      const response = await buildTaskResponse(context.node, done);
+      return name === 'pause' ? addActionEffects(response, context, done, 'pause') : response;
     },
   });
 }
@@ -690,7 +692,8 @@ const deleteTask = defineRoute({
   errors: ['task_not_found', 'task_finished', 'version_mismatch', 'if_match_refused', 'outcome_unknown'],
   async handle(request, context) {
     const done = await submitStateCommand('CancelTask', request, context);
-    return 'failed' in done ? done : buildTaskResponse(context.node, done);
+    if ('failed' in done) return done;
+    return addActionEffects(await buildTaskResponse(context.node, done), context, done, 'loss');
   },
 });
 

@@ -11,11 +11,14 @@ import { isSameSchedule } from '../../../../tasks/occurrences/same-schedule.ts';
 import { type DroppedRun, listDroppedRuns } from '../../../../tasks/occurrences/schedule-change.ts';
 import type { Task, TaskDefinition, TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import type { UpstreamAction } from '../../../../tasks/upstream/link-warnings.ts';
+import { INHERITED_SCHEDULE, isInherited } from '../../../../tasks/upstream/upstream.ts';
 import { DROPPED_RUNS_LISTED_MAX, DROPPED_RUNS_SCAN_MAX, PAGE_READ_BATCH_SIZE } from '../../limits.ts';
 import { appendMembers, type BodyOf } from '../../responses/checked-json.ts';
 import { type droppedRunsSchema, taskSchema, type writeEffectFields } from '../../responses/schemas.ts';
 import { type TaskJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import type { ApiContext, ApiResponse } from '../../route.ts';
+import { findDependentsWarnings, findLinkWarnings } from './link-effects.ts';
 
 /** The side effects that the response to a write reports: warnings about settings, and dropped runs. */
 
@@ -23,34 +26,65 @@ type DroppedRunJson = BodyOf<typeof droppedRunsSchema.properties.items.items>;
 export type WriteEffects = Pick<BodyOf<typeof taskSchema>, keyof typeof writeEffectFields>;
 
 /** Adds the effects of a write to the response for the task. `before` is the task before the write, if it existed. */
-export function addWriteEffects(
+export async function addWriteEffects(
   response: ApiResponse<TaskJson>,
   context: ApiContext,
   after: Task,
   before?: TaskSummary,
-): ApiResponse<TaskJson> {
-  const effects = { ...findWarnings(after.definition, context), ...findRunsDroppedByEdit(before, after, context) };
+): Promise<ApiResponse<TaskJson>> {
+  const { definition } = after;
+  const schedule = isInherited(definition.schedule) ? null : definition.schedule;
+  const hasLinks = (definition.after ?? before) !== undefined;
+  const warnings = [
+    ...listOwnWarnings(definition, context),
+    ...(hasLinks ? await findLinkWarnings({ ...definition, schedule }, before, context) : []),
+  ];
+  const effects = { ...toWarningsField(warnings), ...findRunsDroppedByEdit(before, after, context) };
   return { ...response, body: appendMembers(taskSchema, response.body, effects) };
 }
 
-function findWarnings(definition: TaskDefinition, { node, clock, defaults }: ApiContext): WriteEffects {
+/** Adds a warning about the tasks that run after this one to the response for an action. */
+export async function addActionEffects(
+  response: ApiResponse<TaskJson>,
+  context: ApiContext,
+  task: Task,
+  action: UpstreamAction,
+): Promise<ApiResponse<TaskJson>> {
+  const effects = toWarningsField(await findDependentsWarnings(task, action, context));
+  return { ...response, body: appendMembers(taskSchema, response.body, effects) };
+}
+
+export const toWarningsField = (warnings: readonly string[]): Pick<WriteEffects, 'warnings'> =>
+  warnings.length === 0 ? {} : { warnings };
+
+function listOwnWarnings(definition: TaskDefinition, { node, clock, defaults }: ApiContext): readonly string[] {
   const hasDefaultFailureUrl = defaults.notifications?.failureUrl != null;
-  const warnings = [
-    ...listScheduleWarnings(definition.schedule),
+  return [
+    ...(isInherited(definition.schedule) ? [] : listScheduleWarnings(definition.schedule)),
     ...listTaskWarnings(definition, { nowMs: clock.nowMs(), planner: node.planner, hasDefaultFailureUrl }),
   ];
-  return warnings.length === 0 ? {} : { warnings };
 }
 
 /** Finds the warnings for a task of a bulk write, whose outcome does not include the task. */
-export function findDraftWarnings(draft: TaskDraft, taskId: TaskId | null, context: ApiContext): WriteEffects {
+export async function findDraftWarnings(
+  draft: TaskDraft,
+  { taskId, before }: { readonly taskId: TaskId | null; readonly before: TaskSummary | undefined },
+  context: ApiContext,
+): Promise<WriteEffects> {
+  if (draft.schedule === INHERITED_SCHEDULE)
+    return toWarningsField(await findLinkWarnings({ ...draft, schedule: null }, before, context));
   // Most tasks cannot have a warning, so their schedules are not parsed again.
+  const hasLinks = (draft.after ?? before?.definition.after) != null;
   const hasRiskySettings = draft.expect != null || draft.misfire === 'all' || mayHaveScheduleWarnings(draft.schedule);
-  if (!hasRiskySettings && listPlaceholderWarnings(draft).length === 0) return {};
+  if (!hasLinks && !hasRiskySettings && listPlaceholderWarnings(draft).length === 0) return {};
   const parsing = { nowMs: context.clock.nowMs(), planner: context.node.planner, level: ENTRY_VERSION };
   // A dry run has no task id, which only seeds `H` and jitter.
   const schedule = parseDraftSchedule(draft, taskId ?? ('1' as TaskId), parsing);
-  return schedule.ok ? findWarnings(buildDefinition(draft, schedule.value), context) : {};
+  if (!schedule.ok) return {};
+  return toWarningsField([
+    ...listOwnWarnings(buildDefinition(draft, schedule.value), context),
+    ...(await findLinkWarnings({ ...draft, schedule: schedule.value }, before, context)),
+  ]);
 }
 
 /** Reads the task that an upsert is about to change. The read is local, so that it adds no round trip to the leader. */

@@ -1,0 +1,152 @@
+/** What `after` adds to a write: checks of the links, and the schedules that other tasks inherit. */
+
+import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import type { Projection } from '../../../store/state/projection.ts';
+import { createOutOfScopeKeyRefusal, isInScope } from '../../../tasks/access/access-scope.ts';
+import type { Command, Refusal } from '../../../tasks/decide/command.ts';
+import { type DecisionContext, definitionToDraft } from '../../../tasks/decide/decide.ts';
+import { planPut } from '../../../tasks/decide/put.ts';
+import { ANCESTORS_MAX } from '../../../tasks/limits.ts';
+import type { LogDecision } from '../../../tasks/log/entry.ts';
+import { getNamespacedKey, toNamespacedKey } from '../../../tasks/namespaced-key.ts';
+import { isSameSchedule } from '../../../tasks/occurrences/same-schedule.ts';
+import type { Task } from '../../../tasks/task.ts';
+import { type Ancestors, checkGraphLimits, checkLinks, type LinkedDraft } from '../../../tasks/upstream/check-links.ts';
+import { decideInheritSchedule } from '../../../tasks/upstream/inherit-schedule.ts';
+import type { LinkGraph } from '../../../tasks/upstream/link-graph.ts';
+import { INHERITED_SCHEDULE, isInherited } from '../../../tasks/upstream/upstream.ts';
+import { findKeyOwner } from '../../replication/task-by-key.ts';
+import { INHERITED_UPDATES_CHARS_MAX, INHERITED_UPDATES_MAX } from '../limits.ts';
+import type { Leader } from './write.ts';
+
+/** Whether the write can add a link or an inherited schedule. */
+export function mayLinkTasks(command: Command): boolean {
+  if (command.type !== 'UpdateTask') return 'draft' in command && command.draft.after != null;
+  const { after, key, schedule } = command.changes;
+  return (after ?? key) != null || schedule === INHERITED_SCHEDULE;
+}
+
+/** Only the leader has the graph, so a dry run does not check the limits that need it. */
+type LinkSource = { readonly graph: LinkGraph } | { readonly assumedKeys: ReadonlySet<string> };
+
+/** Checks the upstream tasks of a write, and adds the schedule that its task inherits. */
+export async function resolveLinks<C extends Command>(
+  projection: Projection,
+  command: C,
+  source: LinkSource,
+  context: DecisionContext,
+): Promise<Result<C, Refusal>> {
+  const stored = await readWrittenTask(projection, command);
+  const draft = toLinkedDraft(command, stored);
+  if (draft === null) return ok(command);
+  // A worker repeats its definitions at every start, which must not fail because an upstream task is gone.
+  const put = command.type === 'PutTask' && stored?.finishedAtMs === null ? planPut(command, stored, context) : null;
+  if (put?.ok === true && put.value.kind === 'unchanged') return ok(command);
+
+  const ancestors = await readAncestors(projection, draft, 'graph' in source ? new Set() : source.assumedKeys);
+  const checked = checkLinks(draft, ancestors, command);
+  if (!checked.ok) return checked;
+  const refusal = 'graph' in source ? checkGraphLimits(draft, stored?.taskId, source.graph) : null;
+  if (refusal !== null) return refused(refusal);
+
+  const inherited = checked.value;
+  if (inherited === null) return ok(command);
+  if (command.type !== 'UpdateTask')
+    return ok('draft' in command ? { ...command, draft: { ...command.draft, inherited } } : command);
+  const current = stored?.definition.schedule;
+  if (current !== undefined && isInherited(current) && isSameSchedule(current, inherited)) return ok(command);
+  return ok({ ...command, changes: { ...command.changes, schedule: INHERITED_SCHEDULE, inherited } });
+}
+
+/** Reads the task that an update names, or that has the key of a draft. */
+async function readWrittenTask(projection: Projection, command: Command): Promise<Task | undefined> {
+  if (!('draft' in command)) return projection.readTask(command.taskId);
+  const key = getNamespacedKey(command.draft);
+  return key === null ? undefined : (await findKeyOwner(projection, key))?.task;
+}
+
+/** Returns null if the task will have no `after`, or if the write is refused for another reason anyway. */
+function toLinkedDraft(command: Command, stored: Task | undefined): LinkedDraft | null {
+  const mayUpdate = stored !== undefined && stored.state !== 'cancelled' && isInScope(stored, command);
+  const updated = command.type === 'UpdateTask' && mayUpdate;
+  const draft = updated
+    ? { ...definitionToDraft(stored.definition), ...command.changes }
+    : 'draft' in command && command.draft;
+  return draft === false || draft.after == null ? null : { ...draft, after: draft.after };
+}
+
+/** Stops just beyond the limit. A completed task counts, because it can be reopened. */
+async function readAncestors(
+  projection: Projection,
+  { namespace, key: ownKey, after }: LinkedDraft,
+  assumedKeys: ReadonlySet<string>,
+): Promise<Ancestors> {
+  const ancestors = new Map<string, Task | 'assumed' | undefined>(after.map((key) => [key, undefined]));
+  for (const key of ancestors.keys()) {
+    if (ancestors.size > ANCESTORS_MAX && !after.includes(key)) break;
+    if (assumedKeys.has(key)) ancestors.set(key, 'assumed');
+    if (assumedKeys.has(key) || key === ownKey) continue;
+    const task = (await findKeyOwner(projection, toNamespacedKey(namespace, key)))?.task;
+    ancestors.set(key, task);
+    for (const earlier of (task?.state !== 'cancelled' && task?.definition.after) || [])
+      if (!ancestors.has(earlier)) ancestors.set(earlier, undefined);
+  }
+  return ancestors;
+}
+
+/**
+ * Refuses a key that a task outside the caller's scope names in `after`, because the caller could then release its runs.
+ * A caller whose own task last had the key may keep it.
+ */
+export async function checkTakenKey(
+  projection: Projection,
+  command: Command,
+  graph: LinkGraph,
+): Promise<Refusal | null> {
+  const { within = [] } = command;
+  const name = 'draft' in command ? command.draft.key : command.type === 'UpdateTask' ? command.changes.key : null;
+  if (name == null) return null;
+  const { namespace } =
+    'draft' in command ? command.draft : ((await projection.readTaskSummary(command.taskId))?.definition ?? {});
+  const key = toNamespacedKey(namespace, name);
+  const dependents = graph.dependentsOf(key).values();
+  if (dependents.every(({ tags }) => tags.some((tag) => within.includes(tag)))) return null;
+  const holder = (await findKeyOwner(projection, key))?.task;
+  return holder !== undefined && isInScope(holder, command) ? null : createOutOfScopeKeyRefusal(name);
+}
+
+/**
+ * Extends a change of a task's schedule to the tasks that inherit it. With two entries, a due time could pass between
+ * them (U7). The upstream monitor updates the tasks that do not fit into the decision.
+ */
+export async function addInheritedUpdates(
+  { projection, readLinks }: Leader,
+  before: Task,
+  decision: LogDecision,
+  context: DecisionContext,
+): Promise<LogDecision> {
+  const definition = decision.events.find((event) => event.type === 'TaskUpdated')?.definition;
+  const key = definition === undefined ? null : getNamespacedKey(definition);
+  if (definition === undefined || key === null || isSameSchedule(definition.schedule, before.definition.schedule))
+    return decision;
+  const heirs = (await readLinks())?.descendantsOf(
+    key,
+    (link, from) => link.inheritsSchedule && link.after[0] === from,
+  );
+
+  const decisions = [decision];
+  let chars = JSON.stringify(decision).length;
+  for (const { taskId } of [...(heirs?.take(INHERITED_UPDATES_MAX) ?? [])]) {
+    const task = await projection.readTask(taskId);
+    const update = task?.finishedAtMs === null ? decideInheritSchedule(task, definition.schedule, context) : null;
+    if (update === null) continue;
+    chars += JSON.stringify(update).length;
+    if (chars > INHERITED_UPDATES_CHARS_MAX) break;
+    decisions.push(update);
+  }
+  return {
+    ...decision,
+    requires: decisions.flatMap(({ requires }) => requires),
+    events: decisions.flatMap(({ events }) => events),
+  };
+}

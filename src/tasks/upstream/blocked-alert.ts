@@ -1,0 +1,56 @@
+import { STALL_ALERT_AFTER_MS } from '../limits.ts';
+import type { LogDecision } from '../log/entry.ts';
+import { mayAlertOnStall } from '../notifications/stalled-runs.ts';
+import type { EndedRun } from '../runs/unsent-runs.ts';
+import type { TaskSummary } from '../task-summary.ts';
+import type { CheckedRun, FactsByKey } from './check-run.ts';
+import { describeBlockCause, listBlockers } from './upstream.ts';
+
+/**
+ * No chain stops silently (U8): a task that has been blocked for an hour alerts once, until it succeeds. It stays silent
+ * if its blocker reports the same incident, so that one broken step does not cause an alert for each later step.
+ */
+
+export interface BlockedAlert {
+  /** When the alert is due, if nothing changes until then. */
+  readonly atMs: number;
+  readonly run: EndedRun;
+  /** The caller adds the notification. */
+  readonly decision: LogDecision;
+}
+
+/** `defaultUrl` is the node's failure URL, for tasks without `on_failure`. */
+export function findBlockedAlert(
+  task: TaskSummary,
+  checked: readonly CheckedRun[],
+  factsByKey: FactsByKey,
+  defaultUrl: string | null,
+): BlockedAlert | null {
+  const { taskId, version, blocked, updatedAtMs } = task;
+  if (blocked === undefined || !mayAlertOnStall(task)) return null;
+  const urlOf = ({ definition: { onFailure } }: TaskSummary) => (onFailure === undefined ? defaultUrl : onFailure.url);
+  const isReportedBy = (blocker: TaskSummary | undefined): boolean => {
+    if (blocker === undefined || urlOf(blocker) === null) return false;
+    const isBlockedItself = blocker.blocked !== undefined && blocker.state === 'scheduled';
+    return isBlockedItself || (blocker.failureTold === true && urlOf(blocker) === urlOf(task));
+  };
+
+  // A run whose upstream task is missing fails, which alerts by itself.
+  for (const { run, upstream } of checked.filter((one) => one.run.trigger === 'schedule' && !one.missingKey)) {
+    const blocker = listBlockers(upstream).find(({ key }) => !isReportedBy(factsByKey.get(key)?.task));
+    if (blocker === undefined) continue;
+    const excerpt = `it runs after ${JSON.stringify(blocker.key)}, which ${describeBlockCause(blocker.cause)}`;
+    const cause = { status: null, error: 'upstream', excerpt, upstream: blocker };
+    const decision: LogDecision = {
+      requires: [
+        { type: 'task-version', taskId, version },
+        { type: 'runs-await', taskId, runs: [run.run] },
+      ],
+      events: [{ type: 'RunStalled', taskId, run: run.run, attempt: 0, ...cause }],
+      by: 'schedule',
+    };
+    // As for a failing run, an update and a resume restart the hour.
+    return { atMs: Math.max(blocked.sinceMs, updatedAtMs) + STALL_ALERT_AFTER_MS, run, decision };
+  }
+  return null;
+}

@@ -1,0 +1,54 @@
+import type { Execution, UpstreamRun } from '../execution.ts';
+import type { Task } from '../task.ts';
+import { isSatisfied, listBlockers } from './upstream.ts';
+
+/** How a run starts and stops waiting for its upstream tasks, and what its task records about that. */
+
+export interface TaskAndRun {
+  readonly task: Task;
+  readonly execution: Execution;
+}
+
+/** Lets an open run wait. A run that is reopened keeps what it knew of its upstream tasks. */
+export function startWaiting(task: Task, execution: Execution): TaskAndRun {
+  const { after = [] } = task.definition;
+  const upstream = execution.upstream ?? after.map((key): UpstreamRun => ({ key, state: 'pending' }));
+  const awaitingRuns = [...(task.awaitingRuns ?? []), execution.run].sort((one, other) => one - other);
+  return { task: { ...task, awaitingRuns }, execution: { ...execution, nextAttemptAtMs: null, upstream } };
+}
+
+export function removeAwaitingRun(task: Task, run: number): Task {
+  const { awaitingRuns = [], ...rest } = task;
+  const others = awaitingRuns.filter((one) => one !== run);
+  return others.length === 0 ? rest : { ...rest, awaitingRuns: others };
+}
+
+/** Makes a waiting run due. */
+export const releaseRun = (task: Task, execution: Execution, atMs: number): TaskAndRun => ({
+  task: removeAwaitingRun(task, execution.run),
+  execution: { ...execution, nextAttemptAtMs: atMs, releasedAtMs: atMs },
+});
+
+export function clearBlock(task: Task): Task {
+  const { blocked: _, ...rest } = task;
+  return rest;
+}
+
+/** A block lasts across runs, until one of them has all its successes (U8). A backfill neither starts nor ends one. */
+export function recordUpstream(
+  task: Task,
+  execution: Execution,
+  upstream: readonly UpstreamRun[],
+  atMs: number,
+): TaskAndRun {
+  const checked = { ...execution, upstream };
+  if (execution.trigger === 'backfill') return { task, execution: checked };
+  const [blocker] = listBlockers(upstream);
+  if (blocker === undefined) return { task: isSatisfied(upstream) ? clearBlock(task) : task, execution: checked };
+  const sinceMs = Math.min(task.blocked?.sinceMs ?? atMs, atMs);
+  return { task: { ...task, blocked: { ...blocker, sinceMs } }, execution: checked };
+}
+
+/** A run that failed while it waited must wait again when it is retried (U2). */
+export const mustWaitAgain = ({ definition }: Task, { upstream, releasedAtMs }: Execution): boolean =>
+  definition.after !== undefined && upstream !== undefined && releasedAtMs === undefined;

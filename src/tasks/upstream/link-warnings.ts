@@ -1,0 +1,89 @@
+import { DAY_MS, HOUR_MS } from '../../lib/base/time-units.ts';
+import { serializeDuration } from '../../lib/text/duration.ts';
+import type { Schedule } from '../../schedule/types.ts';
+import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import type { TaskSummary } from '../task-summary.ts';
+import { nextNominalMs } from './match.ts';
+
+/** Warnings about links that are valid, but that probably do not have the effect that the user expects. */
+
+interface WarningContext {
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
+}
+
+/** Half a year later, tasks in different time zones may be due in another order. */
+const SEASON_OFFSETS_MS = [0, 182 * DAY_MS];
+/** An upstream task is due "shortly after" within this time, and within a quarter of its period. */
+const SHORTLY_AFTER_MS = 3 * HOUR_MS;
+/** A clock change makes one day an hour shorter than the others. */
+const SAME_PERIOD_RATIO = 0.9;
+
+/** Checks one upstream task. `own` is the schedule of the dependent task, or null if it is inherited. */
+export function findUpstreamWarning(
+  upstream: TaskSummary,
+  own: Schedule | null,
+  context: WarningContext,
+): string | null {
+  const { nowMs, planner } = context;
+  const key = JSON.stringify(upstream.definition.key);
+  if (upstream.finishedAtMs !== null) return `${key} is ${upstream.state}, so the runs of this task will fail`;
+  if (upstream.state === 'paused') return `${key} is paused, so this task is blocked until it is resumed`;
+  if (own === null) return null;
+  const task = { definition: { schedule: own } };
+  for (const offsetMs of SEASON_OFFSETS_MS) {
+    const atMs = nextNominalMs(task, nowMs + offsetMs, planner);
+    const gapMs = findShortGapMs(task, atMs, upstream, planner);
+    if (gapMs === null) continue;
+    const when = offsetMs === 0 ? '' : 'for a part of the year, ';
+    return `${when}${key} is due ${serializeDuration(gapMs)} after this task, so each run matches its previous run: schedule this task later, or set the schedule to "@after"`;
+  }
+  const hasRun = upstream.lastSuccessMs !== undefined || upstream.openRuns.length > 0;
+  if (hasRun || nextNominalMs(upstream, nowMs, planner) <= nextNominalMs(task, nowMs, planner)) return null;
+  return `${key} has no successful run yet, and is not due before this task, whose first run will be blocked: run ${key} once by hand`;
+}
+
+/** Returns how soon after `atMs` the upstream task is due, if that is shortly afterwards and it is due no more often. */
+function findShortGapMs(
+  task: Parameters<typeof nextNominalMs>[0],
+  atMs: number,
+  upstream: TaskSummary,
+  planner: SchedulePlanner,
+): number | null {
+  const upstreamMs = Number.isFinite(atMs) ? nextNominalMs(upstream, atMs - 1, planner) : atMs;
+  if (upstreamMs === atMs || !Number.isFinite(upstreamMs)) return null;
+  const periodMs = nextNominalMs(upstream, upstreamMs, planner) - upstreamMs;
+  const isMoreFrequent = periodMs < SAME_PERIOD_RATIO * (nextNominalMs(task, atMs, planner) - atMs);
+  const gapMs = upstreamMs - atMs;
+  return !isMoreFrequent && gapMs <= Math.min(SHORTLY_AFTER_MS, periodMs / 4) ? gapMs : null;
+}
+
+/** What has happened to an upstream task. After `loss`, no recurring task has its key. */
+export type UpstreamAction = 'pause' | 'loss' | 'run';
+
+const CONSEQUENCES: Readonly<Record<UpstreamAction, (key: string) => string>> = {
+  pause: (key) => `these tasks run after ${key}, and are blocked while it is paused`,
+  loss: (key) => `these tasks run after ${key}, and will fail until a recurring task has that key again`,
+  run: (key) => `a manual run of ${key} does not start these tasks that run after it, because they have no waiting run`,
+};
+const NAMED_DEPENDENTS_MAX = 10;
+
+/** Names the dependent tasks that an action on the task with this key affects. Returns null if there are none. */
+export function findDependentsWarning(
+  key: string,
+  action: UpstreamAction,
+  dependents: readonly TaskSummary[],
+): string | null {
+  const affected = dependents.filter(({ awaitingRuns }) => action !== 'run' || awaitingRuns === undefined);
+  if (affected.length === 0) return null;
+  const names = affected.map(({ taskId, definition }) => definition.key ?? definition.name ?? taskId);
+  const others = names.length > NAMED_DEPENDENTS_MAX ? ' and others' : '';
+  return `${CONSEQUENCES[action](JSON.stringify(key))}: ${names.slice(0, NAMED_DEPENDENTS_MAX).join(', ')}${others}`;
+}
+
+/** Reports that a write has removed `after`. A released client may have dropped the field without knowing it. */
+export function describeRemovedLinks({ definition, awaitingRuns = [] }: TaskSummary): string {
+  const keys = (definition.after ?? []).map((key) => JSON.stringify(key)).join(', ');
+  const skipped = awaitingRuns.length === 1 ? '1 waiting run was' : `${awaitingRuns.length} waiting runs were`;
+  return `the task no longer runs after ${keys}${awaitingRuns.length === 0 ? '' : `, and ${skipped} skipped`}`;
+}
