@@ -2,7 +2,7 @@ import { createMachine } from 'xstate';
 
 /**
  * Events of the execution state machine, derived from committed log events. An execution starts when its due time is
- * claimed, when a user triggers a manual run, or when a policy skips the due time.
+ * claimed, when a user triggers a manual run, when a task with `after` becomes due, or when a policy skips the due time.
  */
 export type ExecutionLifecycleEvent =
   /** One incarnation of one node claimed an attempt (invariant I6). */
@@ -14,7 +14,7 @@ export type ExecutionLifecycleEvent =
    * according to clocks that ran ahead and are being corrected.
    */
   | { type: 'FALL_DUE' }
-  /** A user triggered this run manually, outside the schedule. */
+  /** A user triggered this run manually, or it became due and must wait for its upstream tasks. */
   | { type: 'REQUEST' }
   | { type: 'SKIP' }
   /** The target accepted the run and will report the outcome later. Every progress report repeats this event. */
@@ -30,7 +30,7 @@ export type ExecutionLifecycleEvent =
   /** The task is at-most-once, and it is unknown whether the target received the request. */
   | { type: 'DOUBT' }
   | { type: 'CANCEL' }
-  /** A user retries a run manually: either a permanently failed run, or one that is waiting for its next attempt. */
+  /** A user retries a run manually: a permanently failed run, or a waiting one, which then no longer waits. */
   | { type: 'REVIVE' };
 
 const OPEN_ATTEMPT_TRANSITIONS = {
@@ -76,7 +76,7 @@ export const executionMachine = createMachine({
       },
     },
     waiting: {
-      description: 'The run waits for its next attempt.',
+      description: 'The run waits for its next attempt, or for its upstream tasks to succeed.',
       on: { CLAIM: 'attempting', SKIP: 'skipped', CANCEL: 'cancelled', REVIVE: 'waiting' },
     },
     succeeded: { description: 'The target responded with 2xx, or reported success.', type: 'final' },
@@ -85,7 +85,11 @@ export const executionMachine = createMachine({
         'No attempts are left, or the response is not retryable. The run is a dead letter unless a user retries it.',
       on: { REVIVE: 'waiting' },
     },
-    skipped: { description: 'The misfire or overlap policy skipped the run.', type: 'final' },
+    skipped: {
+      description:
+        'The misfire or overlap policy skipped the run, or an upstream task blocked it until the next due time.',
+      type: 'final',
+    },
     cancelled: {
       description: 'The task was cancelled, paused or rescheduled before the run finished.',
       type: 'final',

@@ -6,7 +6,7 @@ import { createMachine } from 'xstate';
  * it.
  */
 export type TaskLifecycleEvent =
-  /** A due time was claimed, or a user triggered a manual run. */
+  /** A due time was claimed or became a waiting run, or a user triggered a manual run. */
   | { type: 'FIRE' }
   | { type: 'UPDATE' }
   /** An update gave a completed task new due times. */

@@ -35,6 +35,12 @@ export function describeEvent(event: LiveEvent, response = text(event.status)): 
       return { label: 'deleted after its retention period', tone: 'idle' };
     case 'ExecutionRequested':
       return { label: `${run} was started manually`, tone: 'accent' };
+    case 'ExecutionOpened':
+      return { label: `${run} is due and waits for its upstream tasks`, tone: 'idle' };
+    case 'UpstreamChecked':
+      return event.released === true
+        ? { label: `${run} was released, because its upstream tasks have succeeded`, tone: 'accent' }
+        : { label: `the upstream tasks of ${run} were checked`, tone: 'idle' };
     case 'ExecutionRevived':
       return { label: `${run} is being retried`, tone: 'accent' };
     case 'RunsReplaced':

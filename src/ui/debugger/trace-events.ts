@@ -86,12 +86,14 @@ const TASK_MACHINE_EVENTS: Readonly<Record<string, string>> = {
   TaskCancelled: 'CANCEL',
   ExecutionClaimed: 'FIRE',
   ExecutionRequested: 'FIRE',
+  ExecutionOpened: 'FIRE',
   ExecutionRevived: 'FIRE',
 };
 const EXECUTION_MACHINE_EVENTS: Readonly<Record<string, string>> = {
   ExecutionClaimed: 'CLAIM',
   AttemptClaimed: 'CLAIM',
   ExecutionRequested: 'REQUEST',
+  ExecutionOpened: 'REQUEST',
   ExecutionRevived: 'REVIVE',
   ExecutionSucceeded: 'SUCCEED',
   JobAwaited: 'AWAIT',
@@ -107,6 +109,18 @@ const EXECUTION_MACHINE_EVENTS: Readonly<Record<string, string>> = {
 /** The log has no separate event type for the transitions into these states. */
 const EVENTS_BY_STATE: Readonly<Record<string, string>> = { completed: 'FINISH', held: 'HOLD', skipped: 'SKIP' };
 
+function concernsRun(event: FoldedEvent['event'], run: number): boolean {
+  // The entry that releases one run can withdraw others.
+  if (event.type === 'ExecutionsWithdrawn') return event.runs.includes(run);
+  return !('run' in event) || event.run === run;
+}
+
+function describeUpstreamEvent(event: FoldedEvent['event'] | undefined): string | null {
+  if (event?.type === 'ExecutionOpened') return 'waits for upstream tasks';
+  if (event?.type !== 'UpstreamChecked') return null;
+  return event.isReleased ? 'released' : event.upstream.map(({ key, state }) => `${key}: ${state}`).join(', ');
+}
+
 /** Describes what one log entry did to a task or a run. `applied` are the entry's events for that task. */
 export function toChangeEvent(
   change: EntityChange,
@@ -116,11 +130,11 @@ export function toChangeEvent(
 ): TracedEvent {
   const { kind, before, after } = change;
   const run = change.kind === 'execution' ? (change.after ?? change.before)?.run : undefined;
-  const events = applied
-    .map(({ event }) => event)
-    .filter((event) => run === undefined || !('run' in event) || event.run === run);
+  const events = applied.map(({ event }) => event).filter((event) => run === undefined || concernsRun(event, run));
   const names = kind === 'task' ? TASK_MACHINE_EVENTS : EXECUTION_MACHINE_EVENTS;
-  const type = (events.findLast((event) => Object.hasOwn(names, event.type)) ?? events[0])?.type ?? '';
+  const named = events.findLast((event) => Object.hasOwn(names, event.type)) ?? events[0];
+  const type = named?.type ?? '';
+  const detail = describeUpstreamEvent(named);
   const from = before?.state ?? (kind === 'execution' ? 'due' : null);
   const to = after?.state ?? null;
   return {
@@ -129,6 +143,7 @@ export function toChangeEvent(
     event: (from === to ? undefined : EVENTS_BY_STATE[to ?? '']) ?? names[type] ?? type,
     from,
     to,
+    ...(detail !== null && { detail }),
     get payload() {
       return events.flatMap(toFields);
     },

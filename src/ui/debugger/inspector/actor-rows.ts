@@ -6,6 +6,7 @@ import { formatState } from '../../components/badge.tsx';
 import { isLeaderless, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { formatTaskLabel } from '../../components/names.ts';
 import { useNamespacedPath, useSelectedNamespace } from '../../components/namespace.tsx';
+import { seemsToAwaitUpstream } from '../../tasks/upstream-wait.ts';
 
 /** Selects, labels and orders the tasks and runs of the actor list. */
 
@@ -82,6 +83,7 @@ export function toRunRow(task: NamedTask, run: Execution | RecentRun): ActorRow 
 function toLastRunRow(task: Task): readonly ActorRow[] {
   if (task.last_run === null || task.last_run.state === 'succeeded') return [];
   const row = toRunRow(task, { ...task.last_run, run: task.run_count });
+  if (seemsToAwaitUpstream(task)) return [{ ...row, state: 'waiting' }];
   return [task.health === 'blocked' && task.last_run.state === 'waiting' ? { ...row, state: 'queued' } : row];
 }
 

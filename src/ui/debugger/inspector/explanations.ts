@@ -2,11 +2,13 @@ import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
 import { describeAttemptError } from '../../../tasks/runs/attempt-errors.ts';
 import { describeDeferral, describeWait, describeWaitCause, describeWithheld } from '../../../tasks/runs/waits.ts';
 import type { Attempt, Execution, Task, TaskRecord } from '../../api/responses.ts';
+import { isolateBidi } from '../../components/names.ts';
 import { formatDateTimeWithZone } from '../../components/relative-time.ts';
 import { limitUrl } from '../../route.ts';
 import { describeHealthCause, type Subject } from '../../tasks/health-cause.ts';
 import { describeRecordActor } from '../../tasks/history-labels.ts';
 import { formatHandlerMessage, formatStatus } from '../../tasks/run-labels.ts';
+import { awaitsUpstream, describeUpstreamWait } from '../../tasks/upstream-wait.ts';
 import type { RunTransition } from '../statechart/run-path.ts';
 import { formatActorLink } from './actor-link.ts';
 import type { Explanation } from './actor-view.ts';
@@ -36,6 +38,13 @@ export function linkTo(kind: Subject['kind'] | 'node', id: string | null): Links
 export const linkToRun = ({ task_id, run }: Execution): Links => [
   { label: `Run ${run}`, href: formatActorLink({ kind: 'run', id: `${task_id}/${run}` }) },
 ];
+
+export const linkToUpstreamRuns = ({ upstream = [] }: Execution): Links =>
+  upstream.flatMap(({ key, task_id, run }) =>
+    run === null
+      ? []
+      : { label: `Run ${run} of ${isolateBidi(key)}`, href: formatActorLink({ kind: 'run', id: `${task_id}/${run}` }) },
+  );
 
 export function linkToBlocker({ reason, name }: WaitCause): Links {
   if (reason === 'no_leader' || reason === 'no_sender' || reason === 'node_concurrency') return linkTo('cluster', null);
@@ -118,12 +127,13 @@ export function explainRun(
   const subject = `Run ${run.run}`;
   const held = explainRateLimit(subject, sender);
   if (held !== null) return held;
+  if (awaitsUpstream(run)) return explain(`${subject} waits ${describeUpstreamWait(run)}.`, linkToUpstreamRuns(run));
   const last = run.attempts.at(-1);
   if (run.queued != null) {
     const { text, links } = explainQueued(
       subject,
       run.queued,
-      last === undefined ? run.created_at : run.next_attempt_at,
+      last === undefined ? (run.released_at ?? run.created_at) : run.next_attempt_at,
     );
     const task = { label: 'Task', href: formatActorLink({ kind: 'task', id: run.task_id }) };
     return explain(text, run.queued.reason === 'overlap' || run.queued.reason === 'paused' ? [task] : links);

@@ -26,6 +26,7 @@ import {
   toResultPayload,
 } from './past-context.ts';
 import type { MemberActors } from './responses.ts';
+import { addUpstreamWait, toUpstreamEntries } from './upstream-events.ts';
 
 /** The views of a task, a run and an attempt, derived from their stored state. */
 
@@ -170,9 +171,9 @@ export function buildExecutionView(run: Execution, task: Task, sender: MemberAct
       run.state === 'waiting' ? target : findAttemptTarget(task, run, run.attempts.at(-1)),
       sender,
     ),
-    events,
+    events: addUpstreamWait(run, events),
     ...(isPartial ? { eventsNote: 'The oldest attempts are no longer retained.' } : {}),
-    context: [...(contexts.at(-1) ?? []), ...identity, ...targetEntry(task)],
+    context: [...(contexts.at(-1) ?? []), ...identity, ...toUpstreamEntries(run), ...targetEntry(task)],
   };
 }
 

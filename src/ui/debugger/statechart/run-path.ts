@@ -14,8 +14,8 @@ export interface RunPath extends ActorPath {
   readonly isPartial: boolean;
 }
 
-/** The errors of runs that expired in the queue. Their last attempt has no request. */
-const EXPIRY_ERRORS: readonly (string | null)[] = ['target_down', 'given_up'];
+/** The errors of runs that ended while they waited. Their last attempt has no request. */
+const EXPIRY_ERRORS: readonly (string | null)[] = ['target_down', 'given_up', 'upstream_missing'];
 
 /**
  * Derives the path of a run through the execution machine from its stored attempts. `completion` is the task's setting:
@@ -29,11 +29,14 @@ export function deriveRunPath(run: Execution, completion?: string | null): RunPa
     state = to;
   };
   const isPartial = (run.attempts[0]?.number ?? 1) > 1;
-  if (run.trigger !== 'schedule') take('REQUEST', 'waiting', run.created_at);
+  if (run.trigger !== 'schedule' || run.upstream !== undefined) take('REQUEST', 'waiting', run.created_at);
   if (isPartial) state = 'waiting';
   const retry = run.manual_retry;
   // Only the last manual retry is stored. It follows this attempt.
   const retried = run.attempts.findLast(({ claimed_at }) => retry !== undefined && claimed_at < retry.at);
+  // A retry before the first attempt has ended the wait for upstream tasks.
+  if (retry !== undefined && retried === undefined && run.upstream !== undefined && !isPartial)
+    take('REVIVE', 'waiting', retry.at);
   for (const attempt of run.attempts) {
     const { number, result, ended_at: endedAt } = attempt;
     const isLast = attempt === run.attempts.at(-1);
