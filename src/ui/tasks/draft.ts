@@ -22,8 +22,23 @@ export function saveDraft(formKey: string, draft: TaskDraft | null): void {
   else setNewest(drafts, formKey, draft, DRAFTS_MAX);
 }
 
+const saveWarnings = new Map<string, readonly string[]>();
+
+/** Keeps the warnings of a save for the task's page, which the editor opens next. */
+export const keepSaveWarnings = (taskId: string, warnings: readonly string[]): void =>
+  setNewest(saveWarnings, taskId, warnings, 1);
+
+export function takeSaveWarnings(taskId: string): readonly string[] {
+  const warnings = saveWarnings.get(taskId) ?? [];
+  saveWarnings.clear();
+  return warnings;
+}
+
 /** Discards all drafts, because another user may sign in. */
-export const clearDrafts = (): void => drafts.clear();
+export function clearDrafts(): void {
+  drafts.clear();
+  saveWarnings.clear();
+}
 
 /** A field that another user changed to a different value while this form was open. */
 export interface ConcurrentChange {

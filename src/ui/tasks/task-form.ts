@@ -1,8 +1,10 @@
 import { TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
 import type { QueryParams } from '../api/client.ts';
 import type { TaskWithBody } from '../api/responses.ts';
+import { taskPathByKey } from '../api/task-path.ts';
 import { type AlertForm, toAlertForm, toOnFailure } from './alert-form.ts';
 import { formatHeaderLines, parseHeaderLines, validateHeaderLines } from './header-lines.ts';
+import { findScheduleSource, namesInheritedSchedule, omitInheritedFields } from './inherited-schedule.ts';
 import { DEFAULT_POLICIES, diffField, diffPolicyFields, type PolicyForm, toPolicyForm } from './policy-form.ts';
 import { validateScheduleLength } from './schedule-text.ts';
 
@@ -11,6 +13,7 @@ export interface TaskForm extends PolicyForm, AlertForm {
   /** Empty for no namespace. It is part of the request's path, and cannot be changed later. */
   readonly namespace: string;
   readonly name: string;
+  readonly key: string;
   readonly tags: string;
   readonly schedule: string;
   readonly timezone: string;
@@ -43,6 +46,7 @@ export const keepsAutomaticTimeout = ({ timeout, automaticTimeout }: TaskForm): 
 export const DEFAULT_TASK_FORM: TaskForm = {
   namespace: '',
   name: '',
+  key: '',
   tags: '',
   schedule: '',
   timezone: '',
@@ -69,7 +73,8 @@ interface DraftRequest {
  * Builds the request that creates a task. Fields with default values are omitted, so the request shows only what is
  * specific to the task.
  */
-export function buildCreateRequest(form: TaskForm): DraftRequest {
+export function buildCreateRequest(typed: TaskForm): DraftRequest {
+  const form = omitInheritedFields(typed);
   const problems = validateForm(form);
   const { attempts, backoff, backoffMax } = DEFAULT_TASK_FORM;
   const retry = members([
@@ -81,6 +86,7 @@ export function buildCreateRequest(form: TaskForm): DraftRequest {
   const headers = headerMembers(form.headers);
   const request = members([
     form.name === '' ? null : ['name', text(form.name)],
+    form.key.trim() === '' ? null : ['key', text(form.key.trim())],
     tags.length === 0 ? null : ['tags', textList(tags)],
     ['schedule', text(form.schedule.trim())],
     form.timezone === '' ? null : ['timezone', text(form.timezone)],
@@ -94,7 +100,9 @@ export function buildCreateRequest(form: TaskForm): DraftRequest {
 }
 
 /** Builds a JSON merge patch (RFC 7396) that contains only the changed fields. */
-export function buildUpdateRequest(form: TaskForm, before: TaskForm): DraftRequest {
+export function buildUpdateRequest(typed: TaskForm, stored: TaskForm): DraftRequest {
+  const form = omitInheritedFields(typed);
+  const before = omitInheritedFields(stored);
   const changed = (...names: (keyof TaskForm)[]): boolean => names.some((name) => form[name] !== before[name]);
   const removed = headerMembers(before.headers)
     .filter(([name]) => !headerMembers(form.headers).some(([kept]) => kept.toLowerCase() === name.toLowerCase()))
@@ -112,6 +120,7 @@ export function buildUpdateRequest(form: TaskForm, before: TaskForm): DraftReque
   ]);
   const request = members([
     changed('name') ? ['name', form.name === '' ? 'null' : text(form.name)] : null,
+    changed('key') ? ['key', form.key.trim() === '' ? 'null' : text(form.key.trim())] : null,
     changed('tags') ? ['tags', textList(parseTags(form.tags))] : null,
     changed('schedule') ? ['schedule', text(form.schedule.trim())] : null,
     changed('timezone') ? ['timezone', form.timezone === '' ? 'null' : text(form.timezone)] : null,
@@ -129,16 +138,20 @@ const PREVIEW_COUNT = 5;
 /**
  * Builds the request for the next due times of the form's schedule. `taskId` is the task being edited; the node needs
  * it to know the start of an interval and the number of past runs. The path is null if there is nothing to preview.
+ * An inherited schedule has the times of its upstream task.
  */
 export function buildPreviewRequest(
   form: TaskForm,
   taskId: string | null,
 ): { readonly path: string | null; readonly query: QueryParams } {
+  const source = findScheduleSource(form);
+  if (source !== null)
+    return { path: `${taskPathByKey(form.namespace, source)}/preview`, query: { count: PREVIEW_COUNT } };
   const format = form.schedule.trim();
   const base = form.namespace === '' ? 'v1' : `v1/namespaces/${encodeURIComponent(form.namespace)}`;
   const path = taskId === null ? `${base}/schedule/preview` : `v1/tasks/${taskId}/preview`;
   return {
-    path: format === '' || validateScheduleLength(format) !== null ? null : path,
+    path: format === '' || namesInheritedSchedule(form) || validateScheduleLength(format) !== null ? null : path,
     query: {
       format,
       timezone: form.timezone,
@@ -156,6 +169,7 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
   return {
     namespace: task.namespace ?? '',
     name: task.name ?? '',
+    key: task.key ?? '',
     tags: task.tags.join(', '),
     schedule: task.schedule,
     timezone: task.timezone ?? '',
@@ -175,6 +189,8 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
 function validateForm(form: TaskForm): Readonly<Record<string, string>> {
   const problems: Record<string, string> = {};
   if (form.schedule.trim() === '') problems['/schedule'] = 'enter a cron expression, an interval or a timestamp';
+  if (namesInheritedSchedule(form) && findScheduleSource(form) === null)
+    problems['/schedule'] = 'name an upstream task under “Runs after”, or enter a schedule';
   const length = validateScheduleLength(form.schedule);
   if (length !== null) problems['/schedule'] = length;
   // A URL would resolve `.` and `..`, and the task would be created in no namespace.
