@@ -19,6 +19,7 @@ import { Timestamp } from '../components/timestamp.tsx';
 import { failuresUrl } from '../route.ts';
 import { FailureActions } from '../runs/failure-actions.tsx';
 import { Excerpt } from '../runs/run-table.tsx';
+import { useUpstreamTask } from '../tasks/upstream-task.ts';
 import { incidentUrl, toDeadLetterFilter } from './incident-links.ts';
 
 const COLLAPSED_ROWS = 8;
@@ -54,8 +55,8 @@ export function IncidentsPanel({ client, report, isStale, onChange }: IncidentsP
           label="Incidents"
           columns={buildColumns(client, onChange)}
           rows={isExpanded ? incidents : incidents.slice(0, COLLAPSED_ROWS)}
-          keyOf={({ kind, target, limit, cause, job, error_type, heartbeats_stopped }) =>
-            JSON.stringify([kind, target, limit, job, error_type ?? cause, heartbeats_stopped])
+          keyOf={({ kind, target, limit, cause, job, error_type, heartbeats_stopped, upstream }) =>
+            JSON.stringify([kind, target, limit, job, error_type ?? cause, heartbeats_stopped, upstream])
           }
         />
       ) : isStale ? (
@@ -87,9 +88,11 @@ function Cause({
   const title = escapeBidiOverrides(formatIncident(incident));
   const filter = toDeadLetterFilter(incident);
   const advice = adviseOnTimeouts(incident) ?? (incident.long_requests && LONG_REQUEST_ADVICE[incident.long_requests]);
+  const upstream = useUpstreamTask(client, incident.tasks[0]?.namespace, incident.upstream);
+  const href = upstream === null || upstream === 'missing' ? incidentUrl(incident) : `#/tasks/${upstream.id}`;
   return (
     <div class="incident-cause">
-      <a class="row-link" href={incidentUrl(incident)}>
+      <a class="row-link" href={href}>
         {title}
       </a>
       {incident.kind === 'failed_runs' && incident.job !== undefined && (

@@ -9,7 +9,7 @@ import { buildRunTimeline } from '../tasks/run-timeline.ts';
 export interface WaitSummary {
   readonly durationMs: number;
   /** The current reason of a queued run, or else the reason of the longest wait. Null if none was recorded. */
-  readonly cause: { readonly reason: WaitReason | null; readonly name: string | null } | null;
+  readonly cause: { readonly reason: WaitReason | 'upstream' | null; readonly name: string | null } | null;
   /** Whether `cause` explains only a part of `durationMs`. */
   readonly isPartlyExplained: boolean;
 }
@@ -33,7 +33,9 @@ export const summarizeQueuedWait = (
 /** Sums all the time that a run has spent outside its attempts, with or without a reason. Null if it has not waited. */
 export function summarizeWait(execution: Execution, nowMs: number): WaitSummary | null {
   const { queued, waits } = execution;
-  const gaps = buildRunTimeline(execution, nowMs).filter(({ kind }) => kind === 'wait' || kind === 'unexplained');
+  const gaps = buildRunTimeline(execution, nowMs).filter(({ kind }) =>
+    ['wait', 'unexplained', 'upstream'].includes(kind),
+  );
   const gapsMs = gaps.reduce((sum, { fromMs, toMs, isOpen }) => sum + Math.max(0, (isOpen ? nowMs : toMs) - fromMs), 0);
   // The recorded waits also cover attempts that are no longer retained.
   const durationMs = Math.max(
@@ -42,6 +44,9 @@ export function summarizeWait(execution: Execution, nowMs: number): WaitSummary 
   );
   if (queued !== null) return toSummary(durationMs, queued, nowMs - Date.parse(queued.since));
   const [longest] = waits.toSorted((a, b) => b.duration_ms - a.duration_ms);
+  const upstreamMs = gaps.reduce((sum, { kind, fromMs, toMs }) => sum + (kind === 'upstream' ? toMs - fromMs : 0), 0);
+  if (upstreamMs > (longest?.duration_ms ?? 0))
+    return toSummary(durationMs, { reason: 'upstream', name: null }, upstreamMs);
   if (longest !== undefined) return toSummary(durationMs, longest, longest.duration_ms);
   const backoff = gaps.find((span) => span.kind === 'wait');
   if (backoff !== undefined) return toSummary(durationMs, backoff, nowMs - backoff.fromMs);

@@ -149,6 +149,8 @@ function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number })
         {isPartlyExplained ? ', partly ' : ' '}
         {cause === null ? (
           '(reason not recorded)'
+        ) : cause.reason === 'upstream' ? (
+          'for upstream tasks'
         ) : isSnooze ? (
           'snoozed'
         ) : (

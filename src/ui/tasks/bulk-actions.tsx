@@ -11,6 +11,7 @@ import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { useNamespacedPath } from '../components/namespace.tsx';
 import type { TaskListFilter } from '../route.ts';
 import { type BulkAction, type BulkActionScope, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
+import { WriteWarnings } from './write-warnings.tsx';
 
 const VERBS: readonly (readonly [verb: BulkAction, word: string])[] = [
   ['pause', 'Pause'],
@@ -40,13 +41,18 @@ interface BulkActions {
 export function useBulkActions(client: ApiClient, onDone: () => void): BulkActions {
   const [statusText, setStatusText] = useState('');
   const [problem, setProblem] = useState<RequestProblem | null>(null);
+  const [warnings, setWarnings] = useState<readonly string[]>([]);
   const [busy, setBusy] = useState(false);
   const [pending, setPending] = useState<BulkRequest | null>(null);
+  const showProgress = (message: string, warningsSoFar: readonly string[]): void => {
+    setStatusText(message);
+    setWarnings(warningsSoFar);
+  };
   const execute = async ({ verb, chosen }: BulkRequest): Promise<void> => {
     setPending(null);
     setBusy(true);
-    setStatusText('');
-    setProblem(await runBulkAction(client, verb, chosen, setStatusText));
+    showProgress('', []);
+    setProblem(await runBulkAction(client, verb, chosen, showProgress));
     setBusy(false);
     onDone();
   };
@@ -62,6 +68,7 @@ export function useBulkActions(client: ApiClient, onDone: () => void): BulkActio
           {busy && statusText === '' ? 'One moment …' : statusText}
         </div>
         <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
+        <WriteWarnings warnings={warnings} onDismiss={() => setWarnings([])} />
         {pending === null ? null : (
           <Dialog title={`${title}?`} onClose={() => setPending(null)}>
             <p>

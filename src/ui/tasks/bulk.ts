@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, type ApiResult, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { BulkResponse, ResponseOf } from '../api/responses.ts';
+import type { BulkResponse, ResponseOf, Task } from '../api/responses.ts';
 import { pluralize } from '../components/numbers.ts';
 import type { TaskListFilter } from '../route.ts';
 import { getListKind, KIND_FILTERS, toListQuery } from './list-filters.ts';
@@ -30,13 +30,20 @@ export async function runBulkAction(
   client: ApiClient,
   verb: BulkAction,
   chosen: BulkActionScope,
-  onProgress: (message: string) => void,
+  onProgress: (message: string, warnings: readonly string[]) => void,
 ): Promise<RequestProblem | null> {
+  if (verb === 'run' && 'ids' in chosen && chosen.ids.length === 1) {
+    // A bulk run omits a task with `after`, and does not warn about dependent tasks.
+    const result = await client.send<Task>('POST', `v1/tasks/${chosen.ids[0]}/run`);
+    if (result.ok) onProgress(`${formatTaskCount(1)} ${PAST_TENSE.run}.`, result.value.warnings ?? []);
+    return result.ok ? null : result.problem;
+  }
   const filters = await resolveBulkFilters(client, chosen);
   if (!filters.ok) return filters.problem;
   const path = `${'listPath' in chosen ? chosen.listPath : 'v1/tasks'}/bulk/${verb}`;
   let done = 0;
   let failed = 0;
+  let warnings: readonly string[] = [];
   let cause = 'please try again';
   for (const filter of filters.value) {
     let cursor: string | null = null;
@@ -52,11 +59,12 @@ export async function runBulkAction(
       const { refused = [] } = result.value;
       failed += result.value.failed.length + refused.length;
       cause = refused[0]?.error.detail ?? cause;
+      warnings = [...warnings, ...(result.value.warnings ?? [])];
       cursor = result.value.next_cursor;
       const notDone = failed === 0 ? '' : ` ${formatTaskCount(failed)} could not be changed: ${cause}.`;
       const isLast = cursor === null && filter === filters.value.at(-1);
       const soFar = isLast ? '.' : ' so far. Keep this page open until it is done.';
-      onProgress(`${formatTaskCount(done)} ${PAST_TENSE[verb]}${soFar}${notDone}`);
+      onProgress(`${formatTaskCount(done)} ${PAST_TENSE[verb]}${soFar}${notDone}`, warnings);
     } while (cursor !== null);
   }
   return null;

@@ -13,6 +13,7 @@ import {
   getRetryAdvice,
   splitExcerpt,
 } from './run-labels.ts';
+import { awaitsUpstream, listUnmetUpstream } from './upstream-wait.ts';
 
 interface NextAttemptProps {
   readonly execution: Execution;
@@ -47,7 +48,10 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
 }
 
 /** The state `attempting` includes runs that wait in the queue of their sender, so `queued` takes precedence. */
-export function RunBadge({ run: { state, counts_as, queued, attempts } }: { readonly run: Execution }) {
+export function RunBadge({ run }: { readonly run: Execution }) {
+  const { state, counts_as, queued, attempts } = run;
+  if (awaitsUpstream(run))
+    return <Badge tone="idle">{listUnmetUpstream(run).length > 0 ? 'waiting for upstream' : 'waiting'}</Badge>;
   if (queued != null) return <Badge tone="warn">queued</Badge>;
   if (state === 'waiting' && attempts.at(-1)?.deferred === 'snoozed') return <Badge tone="idle">snoozed</Badge>;
   if (counts_as !== undefined) return <StateBadge state={counts_as === 'failed' ? 'failed' : 'skipped'} />;

@@ -1,5 +1,6 @@
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import type { Task } from '../api/responses.ts';
+import { isolateBidi } from '../components/names.ts';
 
 /** A part of a phrase that can be linked. The label of a limit or a target is its name. */
 export interface Subject {
@@ -9,7 +10,7 @@ export interface Subject {
 
 /** Describes why a task is not healthy, as the parts of one phrase. */
 export function describeHealthCause(cause: NonNullable<Task['health_cause']>): readonly (string | Subject)[] {
-  const { kind, name, heartbeats_stopped, interrupted } = cause;
+  const { kind, name, heartbeats_stopped, interrupted, upstream } = cause;
   const named = (noun: string, subject: Subject['kind'] = 'target'): readonly (string | Subject)[] =>
     name === null ? [`its ${noun}`] : [`${noun} `, { kind: subject, label: name }];
   switch (kind) {
@@ -43,6 +44,7 @@ export function describeHealthCause(cause: NonNullable<Task['health_cause']>): r
     case 'node_concurrency':
       return [{ kind: 'cluster', label: 'the nodes have no free slot' }];
     case 'queued':
-      return ['a due run has not been sent'];
+      if (upstream === undefined) return ['a due run has not been sent'];
+      return [`upstream task ${isolateBidi(upstream)} has not succeeded`];
   }
 }

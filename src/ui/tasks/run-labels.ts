@@ -24,15 +24,17 @@ export interface RunBlockers {
   readonly isTargetDown: boolean;
   /** The run is due, and its request is not in flight. */
   readonly isQueued?: boolean;
+  readonly awaitsUpstream?: boolean;
 }
 
 /** Summarizes the latest run, such as `failed 3 min ago: 500`. */
 export function describeLatestRun(
   run: LastRun,
   when: string,
-  { isPaused, isTargetDown, isQueued }: RunBlockers,
+  { isPaused, isTargetDown, isQueued, awaitsUpstream }: RunBlockers,
 ): string {
   const reason = describeReason(run);
+  if (awaitsUpstream === true && !isPaused) return 'waiting for upstream';
   if (isQueued === true && run.ended_at === null && run.state !== 'running') return 'queued';
   switch (run.state) {
     case 'attempting':

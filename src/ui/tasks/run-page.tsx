@@ -37,6 +37,8 @@ import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
 import { DiscardDialog, isRetryable } from './task-actions.tsx';
 import { getParentPage } from './task-page.tsx';
+import { UpstreamRuns } from './upstream-runs.tsx';
+import { awaitsUpstream } from './upstream-wait.ts';
 
 /** The run is also polled, because the live event stream may disconnect. */
 const FALLBACK_POLL_INTERVAL_MS = 15_000;
@@ -128,6 +130,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
       </Panel>
       <div class="task-page-columns">
         <div class="stack">
+          <UpstreamRuns client={client} task={task.value} run={execution} />
           {execution.resultText === null ? null : <JsonPanel title="Result" text={execution.resultText} />}
           <Panel title="Attempts" icon={Reply} isPadded>
             {attempts.length === 0 ? (
@@ -168,6 +171,8 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
   const [busy, setBusy] = useState(false);
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   const isEditor = useHasRole('editor');
+  // The usual repair is to retry the upstream run, so forcing this one is not the main action.
+  const isForced = awaitsUpstream(execution);
   const act = async (action: 'retry' | 'discard' | 'cancel'): Promise<void> => {
     setDiscarding(false);
     setStopping(false);
@@ -183,8 +188,8 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
     <div class="stack">
       <div class="buttons">
         {isEditor && isRetryable(execution) ? (
-          <Button kind="main" disabled={busy} onClick={() => void act('retry')}>
-            Retry
+          <Button {...(!isForced && { kind: 'main' })} disabled={busy} onClick={() => void act('retry')}>
+            {isForced ? 'Run without waiting' : 'Retry'}
           </Button>
         ) : null}
         {isEditor && state === 'failed' ? (
@@ -234,7 +239,7 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
     );
   const isAttempted = attempts.length > 0;
   const isPending = ended_at === null && (!isAttempted || run.queued != null);
-  const isSent = attempts.some(({ error }) => !isPreRequestError(error));
+  const isSent = attempts.some(({ error }) => !isPreRequestError(error) && error !== 'upstream_missing');
   const headers = Object.entries(sent?.headers ?? {});
   return (
     <Panel title={isPending ? 'Pending request' : isSent ? 'Sent request' : 'Request'} icon={Send} isPadded>
@@ -243,7 +248,9 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
         <p class="quiet">
           {sent === null
             ? 'The task has changed since this run, and the original request was not retained.'
-            : 'This node does not report the sent request.'}{' '}
+            : isPending && !isAttempted
+              ? 'No request has been sent yet.'
+              : 'This node does not report the sent request.'}{' '}
           <a href={`#/tasks/${task_id}`}>Show the current task</a>
         </p>
       ) : null}

@@ -1,5 +1,6 @@
 import { describeDeferral, describeWait, formatWaitDuration, type Wait } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
+import { awaitsUpstream } from './upstream-wait.ts';
 
 /** Divides the lifetime of a run into spans. Time for which the node recorded no reason is labelled as such. */
 
@@ -13,7 +14,7 @@ export type TimelineSpan = {
   readonly isOpen?: true;
 } & (
   | { readonly kind: 'wait'; readonly reason: Wait['reason'] | null; readonly name: string | null }
-  | { readonly kind: 'unexplained' | 'not_retained' }
+  | { readonly kind: 'unexplained' | 'not_retained' | 'upstream' }
   | { readonly kind: 'attempt'; readonly attempt: Attempt }
 );
 
@@ -33,8 +34,16 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
     atMs = Math.max(atMs, toMs);
   };
   const { attempts, queued, next_attempt_at: nextAttemptAt, ended_at: endedAt } = run;
+  // An attempt precedes the release only if the run failed while it waited, and was retried.
+  const awaitUpstream = (untilMs: number, isOpen = false): void => {
+    const toMs = run.released_at == null ? untilMs : Math.min(untilMs, Date.parse(run.released_at));
+    if (run.upstream === undefined || toMs <= atMs) return;
+    spans.push({ kind: 'upstream', fromMs: atMs, toMs, ...(isOpen && { isOpen }) });
+    atMs = toMs;
+  };
   for (const [index, attempt] of attempts.entries()) {
     const { waits = [], result, number, claimed_at, started_at, ended_at } = attempt;
+    awaitUpstream(Date.parse(claimed_at));
     const sentMs = Date.parse(started_at ?? (result === 'withheld' ? ended_at : null) ?? claimed_at);
     const [backoffs, others] = [true, false].map((is) => waits.filter(({ reason }) => (reason === 'backoff') === is));
     if (number > (attempts[index - 1]?.number ?? 0) + 1) skipTo(sentMs - sumDurations(waits), 'not_retained');
@@ -50,6 +59,7 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
     spans.push({ kind: 'attempt', attempt, fromMs: atMs, toMs, ...(result === 'open' ? { isOpen: true } : {}) });
     atMs = toMs;
   }
+  awaitUpstream(endedAt === null ? nowMs : Date.parse(endedAt), awaitsUpstream(run));
   if (endedAt !== null) skipTo(Date.parse(endedAt));
   const isDelayed = attempts.at(-1)?.result === 'failed' || describeDeferral(attempts.at(-1) ?? {}) !== null;
   const isBackoff = run.state === 'waiting' && isDelayed && nextAttemptAt !== null;
@@ -82,15 +92,18 @@ export function describeStartDelay(spans: readonly TimelineSpan[]): string | nul
   if (before.some(({ kind }) => kind === 'not_retained')) return null;
   const sums = new Map<string, Wait>();
   let unexplainedMs = 0;
+  let upstreamMs = 0;
   for (const span of before) {
     const durationMs = span.toMs - span.fromMs;
     if (span.kind === 'wait' && span.reason !== null) {
       const { reason, name } = span;
       const key = JSON.stringify([reason, name]);
       sums.set(key, { reason, name, duration_ms: durationMs + (sums.get(key)?.duration_ms ?? 0) });
-    } else if (span.kind !== 'attempt') unexplainedMs += durationMs;
+    } else if (span.kind === 'upstream') upstreamMs += durationMs;
+    else if (span.kind !== 'attempt') unexplainedMs += durationMs;
   }
   const parts = [...sums.values()].map(describeWait);
+  if (upstreamMs > 0) parts.unshift(`waited ${formatWaitDuration(upstreamMs)} for upstream tasks`);
   if (unexplainedMs >= UNEXPLAINED_MIN_MS)
     parts.push(`waited ${formatWaitDuration(unexplainedMs)} for which no reason was recorded`);
   return parts.length === 0 ? null : parts.join(', and ');

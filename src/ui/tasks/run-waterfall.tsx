@@ -46,14 +46,11 @@ export function RunWaterfall({ startMs, spans, isJob }: RunWaterfallProps) {
 
 const formatTime = (ms: number): string => formatDateTime(ms).slice(11);
 
-const toneOf = (span: TimelineSpan): string =>
-  span.kind === 'attempt'
-    ? span.attempt.result
-    : span.kind !== 'wait'
-      ? 'gap'
-      : span.reason === 'backoff'
-        ? 'backoff'
-        : 'queued';
+function toneOf(span: TimelineSpan): string {
+  if (span.kind === 'attempt') return span.attempt.result;
+  if (span.kind === 'wait') return span.reason === 'backoff' ? 'backoff' : 'queued';
+  return span.kind === 'upstream' ? 'queued' : 'gap';
+}
 
 interface SpanLabelProps {
   readonly span: TimelineSpan;
@@ -70,6 +67,8 @@ function SpanLabel({ span, previous, isJob }: SpanLabelProps) {
           <span class="strong">Attempt {span.attempt.number}</span> {describeAttempt(span.attempt, isJob)}
         </>
       );
+    case 'upstream':
+      return <span class="strong">Waiting for upstream tasks</span>;
     case 'unexplained':
       return <span class="quiet">No reason was recorded</span>;
     case 'not_retained':

@@ -1,11 +1,13 @@
+import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import type { Preview, Task } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
+import { isolateBidi } from '../components/names.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { Timestamp } from '../components/timestamp.tsx';
 import { dependsOnZone, parseOneOffScheduleMs } from './schedule-text.ts';
 
 interface ScheduleTextProps {
-  readonly task: Pick<Task, 'schedule' | 'timezone'>;
+  readonly task: Pick<Task, 'schedule' | 'timezone' | 'after'>;
   /** The node's description of the schedule, which includes the time zone. */
   readonly words?: string | undefined;
 }
@@ -20,6 +22,9 @@ export function ScheduleText({ task, words }: ScheduleTextProps) {
       </span>
     );
   }
+  const [first, ...others] = task.after ?? [];
+  const upstream = first === undefined ? '' : `${isolateBidi(first)}${others.length === 0 ? '' : ` +${others.length}`}`;
+  const isInherited = task.schedule === INHERITED_SCHEDULE;
   return (
     <span class="schedule">
       <code>
@@ -29,7 +34,9 @@ export function ScheduleText({ task, words }: ScheduleTextProps) {
             <span>{part}</span>
           </>
         ))}
+        {isInherited ? ` ${upstream}` : null}
       </code>
+      {isInherited || upstream === '' ? null : <span class="quiet small schedule-words"> after {upstream}</span>}
       {(words ?? task.timezone) === null ? null : (
         <span class="quiet small schedule-words"> {words ?? task.timezone}</span>
       )}

@@ -1,5 +1,5 @@
 import { CalendarClock, History } from 'lucide-preact';
-import { useEffect } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import {
@@ -28,7 +28,9 @@ import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, taskListUrl } from '../route.ts';
 import { MissingAlertWarning } from './alert-recipient.tsx';
+import { DependencyStrip } from './dependency-strip.tsx';
 import { DiagnosisAlert } from './diagnosis-alert.tsx';
+import { takeSaveWarnings } from './draft.ts';
 import { RunBadge } from './executions.tsx';
 import { HeatMapPanel } from './heat-map.tsx';
 import {
@@ -45,6 +47,7 @@ import { TaskActions } from './task-actions.tsx';
 import { TaskDetails } from './task-details.tsx';
 import { TaskRuns } from './task-runs.tsx';
 import { TaskStatus } from './task-status.tsx';
+import { WriteWarnings } from './write-warnings.tsx';
 
 /** The task and its runs are also polled, because no event reports that a run is queued. */
 const POLL_INTERVAL_MS = 5_000;
@@ -70,6 +73,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
   const isSchedulingPaused = useSchedulingPaused(page);
   const downTargets = useDownTargets(page);
   const preview = usePreview(page, task);
+  const [warnings, setWarnings] = useState(() => takeSaveWarnings(taskId));
   useTitle(isolateBidi(task ? formatTaskLabel(task) : `Task ${taskId}`));
   if (task === null) {
     if (problem === null) return <LoadingPage title="Task" />;
@@ -113,16 +117,20 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
           isOneOff={isOneOff}
           onlyRun={onlyRun}
           isFailing={isFailing}
-          onDone={reload}
+          onDone={(latest) => {
+            setWarnings(latest);
+            reload();
+          }}
         />
       </PageHeader>
       <ProblemAlert problem={problem} />
+      <WriteWarnings warnings={warnings} onDismiss={() => setWarnings([])} />
       {isRunGone ? (
         <Alert kind="quiet" title="The run was discarded or is no longer stored">
           It may have failed.
         </Alert>
       ) : null}
-      <TaskStatus task={task} runs={latestRuns} />
+      <TaskStatus client={client} task={task} runs={latestRuns} />
       <DiagnosisAlert diagnosis={diagnosis} />
       {isFailing || task.last_run?.state === 'failed' ? <MissingAlertWarning task={task} /> : null}
       <JobHeartbeats client={client} task={task} runs={latestRuns} />
@@ -130,6 +138,7 @@ export function TaskPage({ page, taskId }: { readonly page: PageContext; readonl
       {downTarget === undefined ? null : (
         <TargetDownAlert page={page} target={downTarget} onDone={downTargets.reload} />
       )}
+      {isOneOff ? null : <DependencyStrip client={client} task={task} />}
       {isOneOff ? null : <HeatMapPanel page={page} task={task} />}
       <div class="task-page-columns">
         <div class="stack">

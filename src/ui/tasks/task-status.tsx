@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
+import type { ApiClient } from '../api/client.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
 import { pluralize } from '../components/numbers.ts';
@@ -9,15 +10,26 @@ import { useNow } from '../components/timestamp.tsx';
 import { limitUrl, targetUrl } from '../route.ts';
 import { WaitCause } from '../runs/wait-cause.tsx';
 import { describeHealthCause, type Subject } from './health-cause.ts';
+import { UpstreamAdvice } from './upstream-advice.tsx';
+
+const UPSTREAM_MISSING_TEXT = 'an upstream task was missing. Create it again and retry the run, or change “Runs after”';
+
+interface TaskStatusProps {
+  readonly client: ApiClient;
+  readonly task: TaskWithHealth;
+  readonly runs: readonly Execution[];
+}
 
 /** Explains why a task is not healthy, and what its queued runs wait for. Renders nothing if there is neither. */
-export function TaskStatus({ task, runs }: { readonly task: TaskWithHealth; readonly runs: readonly Execution[] }) {
+export function TaskStatus({ client, task, runs }: TaskStatusProps) {
   const nowMs = useNow();
   const { health, health_since, health_cause } = task;
   const queued = [task, ...runs].flatMap((one) => one.queued ?? []);
   const [oldest] = queued.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   if (health_cause === null && oldest === undefined) return null;
   const { tone, icon: Icon } = HEALTH_STYLES[health_cause === null ? 'blocked' : health];
+  // Such a run has not called the target that the cause names.
+  const lacksUpstream = health_cause?.kind === 'failed_runs' && task.last_run?.error === 'upstream_missing';
   // The alert about the target gives the start of an outage.
   const since =
     health_since === null || health_cause?.kind === 'target_down'
@@ -31,7 +43,7 @@ export function TaskStatus({ task, runs }: { readonly task: TaskWithHealth; read
           {health_cause === null ? null : (
             <p>
               <strong>{`${health.charAt(0).toUpperCase()}${health.slice(1)}${since}:`}</strong>{' '}
-              {describeHealthCause(health_cause).map(renderPart)}.
+              {lacksUpstream ? UPSTREAM_MISSING_TEXT : describeHealthCause(health_cause).map(renderPart)}.
               {health === 'overdue' && task.state === 'paused' ? ' The task is paused.' : ''}
             </p>
           )}
@@ -41,6 +53,9 @@ export function TaskStatus({ task, runs }: { readonly task: TaskWithHealth; read
               queued {formatWaitDuration(Math.max(0, nowMs - Date.parse(oldest.since)))}{' '}
               <WaitCause reason={oldest.reason} name={oldest.name} />.
             </p>
+          )}
+          {health_cause?.upstream === undefined ? null : (
+            <UpstreamAdvice client={client} namespace={task.namespace} blocker={health_cause.upstream} runs={runs} />
           )}
           {health_cause?.long_requests && <p>{LONG_REQUEST_ADVICE[health_cause.long_requests]}</p>}
         </div>

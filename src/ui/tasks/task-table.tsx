@@ -10,6 +10,7 @@ import type { TaskSelection } from './bulk.ts';
 import { NextRun } from './next-run.tsx';
 import { countsAsFailed, NewestRun, RunMarks } from './run-marks.tsx';
 import { ScheduleText } from './schedule-views.tsx';
+import { seemsToAwaitUpstream } from './upstream-wait.ts';
 
 interface TaskTableProps {
   readonly label: string;
@@ -99,6 +100,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
           task={task}
           isPaused={task.state === 'paused'}
           isTargetDown={task.health_cause?.kind === 'target_down'}
+          awaitsUpstream={seemsToAwaitUpstream(task)}
           isQueued={task.health === 'blocked' && task.queued == null}
         />
       </span>
@@ -141,7 +143,8 @@ const CAUSE_LABELS: Readonly<Record<CauseKind, string>> = {
 function HealthCause({ task }: { readonly task: TaskWithRuns }) {
   const { health_cause: cause, recent_runs: runs } = task;
   if (cause == null) return null;
-  const { kind, name } = cause;
+  const { kind, name, upstream } = cause;
+  if (upstream !== undefined) return <>by upstream task</>;
   let label = CAUSE_LABELS[kind];
   if (kind === 'target_concurrency' && cause.long_requests) label = 'behind long requests';
   // A run that is still being retried, or that was stopped, has not failed.
