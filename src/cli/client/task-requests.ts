@@ -44,6 +44,19 @@ export async function forEachTask(
   return null;
 }
 
+/** Iterates over the unfinished tasks of the client's namespace that have this key in `after`. */
+export async function forEachDependentTask(
+  client: ApiClient,
+  key: string,
+  onTask: (task: ReceivedTask) => void,
+): Promise<ApiFailure | null> {
+  const failure = await forEachTask(client, { upstream: key }, (task) => {
+    if (task.finished_at === null && task.after?.includes(key)) onTask(task);
+  });
+  // An older node rejects the filter, and has no such tasks.
+  return failure?.code === 'validation_failed' ? null : failure;
+}
+
 /** The states of tasks that have not finished. */
 export const ACTIVE_TASK_STATES = ['scheduled', 'paused'] as const;
 

@@ -5,6 +5,10 @@ export type ReceivedTask = ReceivedFrom<'readTask'>;
 export type ReceivedRun = ReceivedItem<'listExecutions'>;
 export type ReceivedAttempt = NonNullable<ReceivedRun['attempts']>[number];
 
+/** Explains the reason `upstream` of a missed run, below a table that has it. */
+export const UPSTREAM_REASON_NOTE =
+  'upstream: a task that it runs after had not succeeded. "xcron task history" shows which one.';
+
 /** Prefixes a name with its namespace, unless the user has selected one. */
 export const qualifyName = (
   name: string,

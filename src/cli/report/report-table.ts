@@ -2,7 +2,7 @@ import type { ResponseOf } from '../../api/http/response-types.ts';
 import { formatTable } from '../../lib/text/table.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { KIND_LABELS } from '../client/one-time-work.ts';
-import { formatTaskReference, qualifyName } from '../client/task-responses.ts';
+import { formatTaskReference, qualifyName, UPSTREAM_REASON_NOTE } from '../client/task-responses.ts';
 
 export const COUNT_COLUMNS = ['due', 'succeeded', 'failed', 'skipped', 'missed', 'pending'] as const;
 const COUNT_HEADERS = COUNT_COLUMNS.map((column) => column.toUpperCase());
@@ -99,6 +99,7 @@ function formatExceptions(reports: readonly ReportRow[], namespace: string | nul
   return [
     ...formatTable(['TASK', 'EXCEPTION', 'COUNT', 'NOMINAL TIME'], rows, width),
     ...(more === 0 ? [] : [`… and ${more} more; select fewer tasks or a shorter period`]),
+    ...(all.some(({ outcome }) => outcome === 'upstream') ? [UPSTREAM_REASON_NOTE] : []),
     '',
   ];
 }

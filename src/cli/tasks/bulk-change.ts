@@ -10,6 +10,7 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
+import { printWriteEffects } from '../client/write-effects.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
 import { type JobFilterOptions, toJobFilter } from './filter-options.ts';
 
@@ -137,6 +138,7 @@ export async function runBulkAction(
       failed += printFailedItems(page.failed, failed, terminal);
       refused += printFailedItems(page.refused, refused, terminal);
       skipped += printFailedItems(page.skipped, skipped, terminal);
+      printWriteEffects(terminal, page, client.namespace);
       cursor = page.next_cursor ?? null;
     } while (cursor !== null);
   } finally {

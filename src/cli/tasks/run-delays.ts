@@ -26,7 +26,8 @@ export function describeQueued(queued: ReceivedRun['queued']): string {
 /** Returns one line for each attempt that was delayed or withheld, and one if the run is queued now. */
 export function describeRunDelays(execution: ReceivedRun, hasWorker: boolean): readonly string[] {
   const { run = '', attempts = [] } = execution;
-  const dueAtMs = toMs(execution.trigger === 'schedule' ? execution.scheduled_at : execution.created_at);
+  const openedAt = execution.trigger === 'schedule' ? execution.scheduled_at : execution.created_at;
+  const dueAtMs = toMs(execution.released_at ?? openedAt);
   // A dead letter is not due until it is retried. Only the last manual retry is recorded, so any earlier gap between
   // attempts may have ended with one too.
   const retriedAtMs = execution.manual_retry === undefined ? dueAtMs : toMs(execution.manual_retry.at);
@@ -37,6 +38,9 @@ export function describeRunDelays(execution: ReceivedRun, hasWorker: boolean): r
     const facts = describeAttempt(attempt, fromMs, previous, hasWorker);
     return facts.length === 0 ? [] : [`Run ${run}, attempt ${attempt.number ?? ''}: ${facts.join('; ')}`];
   });
+  const upstreamWaitMs = dueAtMs - toMs(openedAt);
+  if (upstreamWaitMs > LATE_AFTER_MS)
+    lines.unshift(`Run ${run} waited ${formatWaitDuration(upstreamWaitMs)} for its upstream tasks`);
   const queued = describeQueued(execution.queued);
   return queued === '' ? lines : [...lines, `Run ${run} is queued ${queued}`];
 }

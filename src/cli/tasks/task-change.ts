@@ -12,6 +12,7 @@ import {
 } from '../client/server-options.ts';
 import { printResponse } from '../client/show-response.ts';
 import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import { printWriteEffects } from '../client/write-effects.ts';
 import { hasTaskFilter, runBulkAction, type TaskFilterOptions } from './bulk-change.ts';
 import { toJobFilter } from './filter-options.ts';
 import { readBodyOption } from './task-request.ts';
@@ -85,6 +86,7 @@ export async function applyTaskAction(
     printResponse(terminal, response, options, ({ next_at }) => [
       `task ${id} ${PAST_TENSE[action]}${action === 'resume' && next_at ? `, next at ${next_at}` : ''}`,
     ]);
+    printWriteEffects(terminal, response.json, client.namespace);
     if (action === 'cancel' && isRecurring(response.json)) restorable.push(response.json.id ?? id);
   }
   printRestoreHint(terminal, restorable, client.namespace);

@@ -32,6 +32,7 @@ import {
   formatRunState,
   isWorkerTask,
 } from './terminal-views.ts';
+import { describeUpstreamWaits, fetchLinkRows } from './upstream-views.ts';
 
 export interface ListOptions extends OutputOptions, JobFilterOptions {
   readonly state?: string;
@@ -39,6 +40,7 @@ export interface ListOptions extends OutputOptions, JobFilterOptions {
   readonly tag?: string;
   readonly key?: string;
   readonly name?: string;
+  readonly upstream?: string;
   readonly payload?: string;
   readonly limit: number;
   readonly all?: true;
@@ -57,8 +59,8 @@ export async function listTasks(options: ListOptions, context: CommandContext): 
       `--limit is ${options.limit}; allowed: 1 to ${PAGE_ITEMS_MAX} (--all lists everything)`,
     );
   }
-  const { state, health, tag, key, name, payload, queued } = options;
-  const filter = { tag, key, name, payload, ...toJobFilter(options), queued: queued?.toString() };
+  const { state, health, tag, key, name, upstream, payload, queued } = options;
+  const filter = { tag, key, name, upstream, payload, ...toJobFilter(options), queued: queued?.toString() };
   const isPlain = [state, health, ...Object.values(filter), options.all, options.json].every(
     (one) => one === undefined,
   );
@@ -191,7 +193,7 @@ export async function showTask(id: string, options: OutputOptions, context: Comm
   const isPiped = terminal.width === undefined;
   const jobRows = !isPiped && isWorkerTask(task) ? await fetchJobRows(task, response.text, client) : [];
   const outage = task.state === 'scheduled' ? await fetchOutage(task.callback?.url ?? '', client) : null;
-  const rows = [...formatTaskRows(task, outage, isPiped), ...jobRows];
+  const rows = [...formatTaskRows(task, outage, await fetchLinkRows(task, client), isPiped), ...jobRows];
   const width = Math.max(...rows.map(([label]) => label.length));
   const lines = rows.map(([label, value]) => `${label.padEnd(width)}  ${orDash(value)}`);
   return printLines(terminal, lines);
@@ -213,8 +215,9 @@ async function fetchOutage(url: string, client: ApiClient): Promise<string | nul
 }
 
 function formatHealth({ health, health_since: since, health_cause }: ReceivedTask): string {
-  const { kind = '', name } = health_cause ?? {};
-  const cause = `${kind.replaceAll('_', ' ')} ${name ?? (kind === 'limit' ? 'of its group' : '')}`.trim();
+  const { kind = '', name, upstream } = health_cause ?? {};
+  const named = `${kind.replaceAll('_', ' ')} ${name ?? (kind === 'limit' ? 'of its group' : '')}`.trim();
+  const cause = upstream === undefined ? named : `upstream task ${upstream}`;
   return `${health ?? ''}${since ? ` since ${since}` : ''}${cause ? ` (${cause})` : ''}`;
 }
 
@@ -242,7 +245,12 @@ const formatFieldRows = (task: ReceivedTask): readonly FieldRow[] =>
     return isShown ? [[name.replaceAll('_', ' '), value]] : [];
   });
 
-function formatTaskRows(task: ReceivedTask, outage: string | null, isPiped: boolean): readonly FieldRow[] {
+function formatTaskRows(
+  task: ReceivedTask,
+  outage: string | null,
+  linkRows: readonly FieldRow[],
+  isPiped: boolean,
+): readonly FieldRow[] {
   const { method = '', url = '' } = task.callback ?? {};
   const backfills = task.backfills?.map(({ next = '', through = '' }) => `${next} to ${through}`).join(', ');
   const ifSet = (label: string, value: Cells[number]): readonly FieldRow[] => (value ? [[label, value]] : []);
@@ -263,6 +271,7 @@ function formatTaskRows(task: ReceivedTask, outage: string | null, isPiped: bool
     ['callback', !isPiped && isWorkerTask(task) ? url : `${method} ${url}`.trim()],
     ['tags', task.tags?.join(', ')],
     ...formatFieldRows(task),
+    ...linkRows,
     ['version', task.version],
     ['created', task.created_at],
   ];
@@ -292,6 +301,7 @@ export async function showHistory(
   if (runs.length === 0) terminal.err('no runs yet');
   else printLines(terminal, formatHistoryTable(runs, hasWorker, terminal.width));
   const printNote = (line: string): void => terminal.err(escapeControlCharacters(line));
+  runs.flatMap(describeUpstreamWaits).forEach(printNote);
   runs.flatMap((run) => describeRunDelays(run, hasWorker)).forEach(printNote);
   for (const { run, cancelled_by } of runs) if (cancelled_by) printNote(`Run ${run} was cancelled by ${cancelled_by}`);
   describeSupersededRuns(runs).forEach(printNote);

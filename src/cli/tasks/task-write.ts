@@ -15,10 +15,13 @@ import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
 export interface CreateOptions extends OutputOptions, TaskFieldOptions {
   readonly idempotencyKey?: string;
+  readonly after?: readonly string[];
 }
 
 export async function createTask(options: CreateOptions, context: CommandContext): Promise<ExitCode> {
   const { terminal } = context;
+  if (options.schedule === undefined && !options.after?.some((keys) => keys !== ''))
+    return printUsageError(terminal, 'give --schedule WHEN, or --after KEY to use the schedule of another task');
   const client = openClient(options, context);
   if (client === null) return EXIT_CODES.usage;
   const request = await buildTaskRequestBody(options);

@@ -139,7 +139,8 @@ describe('task create', () => {
   });
 
   const invalidCases: readonly (readonly [readonly string[], RegExp])[] = [
-    [['--url', 'http://a/'], /required option '--schedule <WHEN>' not specified/],
+    [['--url', 'http://a/'], /give --schedule WHEN, or --after KEY/],
+    [['--url', 'http://a/', '--after', ''], /give --schedule WHEN, or --after KEY/],
     [['--schedule', '@daily'], /required option '--url <URL>' not specified\n/],
     [['--schedule', '@daily', '--ulr', 'u'], /'--url <URL>' not specified, and '--ulr' is unknown/],
     [['--schedule', '@daily', '--url', 'u', '--body', '{'], /^xcron: --body is not JSON: /],

@@ -1,0 +1,68 @@
+import { describeBlockCause } from '../../tasks/upstream/upstream.ts';
+import type { ApiClient } from '../client/api-client.ts';
+import { formatNamespaceFlag } from '../client/server-options.ts';
+import { buildTaskPath, forEachDependentTask } from '../client/task-requests.ts';
+import type { ReceivedRun, ReceivedTask } from '../client/task-responses.ts';
+import { formatNameList } from '../terminal.ts';
+import type { FieldRow } from './terminal-views.ts';
+
+/** Describes the links of a task, and the upstream runs that its runs wait for. */
+
+type UpstreamRun = NonNullable<ReceivedRun['upstream']>[number];
+
+const isAwaitingUpstream = ({ state, upstream, released_at }: ReceivedRun): boolean =>
+  state === 'waiting' && upstream !== undefined && released_at == null;
+
+function describeUpstreamRun({ key = '', state = '', run }: UpstreamRun): string {
+  const progress = state === 'pending' ? 'has not finished' : describeBlockCause(state);
+  return `${key}${run == null ? '' : ` (run ${run})`}, which ${progress}`;
+}
+
+/** Returns a line for each upstream task that the run waits for, or that it was waiting for when it ended. */
+export function describeUpstreamWaits(run: ReceivedRun): readonly string[] {
+  if (run.released_at != null) return [];
+  const verb = isAwaitingUpstream(run) ? 'waits for' : 'ended while it waited for';
+  return (run.upstream ?? [])
+    .filter(({ state }) => state !== 'succeeded')
+    .map((upstream) => `Run ${run.run ?? ''} ${verb} ${describeUpstreamRun(upstream)}`);
+}
+
+/** Returns the rows that `xcron task show` adds to the field `after`. A failed request only omits its rows. */
+export async function fetchLinkRows(task: ReceivedTask, root: ApiClient): Promise<readonly FieldRow[]> {
+  // An older node does not have the field, and the key of a finished task may belong to another task by now.
+  if (task.after === undefined || task.finished_at != null) return [];
+  const client = root.withNamespace(task.namespace ?? null);
+  const dependents: string[] = [];
+  if (task.key) await forEachDependentTask(client, task.key, ({ key, id = '' }) => dependents.push(key ?? id));
+  const rows: readonly FieldRow[] = dependents.length === 0 ? [] : [['dependents', formatNameList(dependents)]];
+  return task.after === null ? rows : [...rows, ...(await fetchWaitRows(task, client))];
+}
+
+async function fetchWaitRows({ id = '', health_cause }: ReceivedTask, client: ApiClient): Promise<readonly FieldRow[]> {
+  const runs = await client.send({ route: 'listExecutions', method: 'GET', path: `${buildTaskPath(id)}/executions` });
+  const waiting = runs.ok ? runs.json.items?.find(isAwaitingUpstream) : undefined;
+  const rows = describeUpstreamWaits(waiting ?? {}).map(
+    (line, index): FieldRow => [index === 0 ? 'waiting' : '', line],
+  );
+  const key = health_cause?.upstream;
+  if (key === undefined) return rows;
+  const blocker = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(`key:${key}`) });
+  if (!blocker.ok) return rows;
+  const match = waiting?.upstream?.find((upstream) => upstream.key === key);
+  return [...rows, ['next step', suggestNextStep(blocker.json, match, client)]];
+}
+
+function suggestNextStep(blocker: ReceivedTask, match: UpstreamRun | undefined, client: ApiClient): string {
+  const { id = '' } = blocker;
+  const key = blocker.key ?? '';
+  // Any other key would need quotes in a shell.
+  const reference = /^[\w.:/-]+$/.test(key) ? `key:${key}` : id;
+  const command = (action: string, run = ''): string =>
+    `"xcron task ${action} ${reference}${run}${formatNamespaceFlag(client)}"`;
+  const catchUp = match?.state === 'missed' ? `, and then ${command('run')}` : '';
+  if (blocker.state === 'paused') return `${key} is paused: ${command('resume')}${catchUp}`;
+  if (blocker.health_cause?.upstream !== undefined) return `${key} is blocked too: see ${command('show')}`;
+  if (match?.state === 'pending' || match === undefined) return `see ${command('show')}`;
+  const canRetry = match.state === 'failed' && match.task_id === id;
+  return `${canRetry ? command('retry', ` ${match.run}`) : command('run')}; this task continues when that succeeds`;
+}
