@@ -11,6 +11,7 @@ import {
 } from '../client/server-options.ts';
 import { printApplyErrors, printApplyOutcome } from './outcome.ts';
 import { type FileSection, parseTaskFile, type TaskFileEntry } from './task-files.ts';
+import { orderTasks } from './task-links.ts';
 import { executeTaskPlan, type PlanOptions, planTasks } from './task-plan.ts';
 
 export interface ApplyOptions extends ServerOptions, PlanOptions {
@@ -41,6 +42,8 @@ export async function applyTaskFiles(
     const problem = `${outsider.locate('/namespace')}: the task is in the namespace ${outsider.namespace}, but --namespace, XCRON_NAMESPACE or the file selects ${client.namespace}`;
     return printApplyErrors([problem], options, terminal);
   }
+  const ordered = orderTasks(tasks, client.namespace);
+  if (!ordered.ok) return printApplyErrors([ordered.error], options, terminal);
   if (options.prune === true && sets.size === 0) {
     terminal.err(
       'xcron: --prune cancels tasks that are no longer in their set, so it needs a set: pass --set NAME, or add "set" to the file',
@@ -51,9 +54,9 @@ export async function applyTaskFiles(
 
   if (sections.length > 0 || tasks.some((task) => task.namespace !== null)) {
     const { applyInstallation } = await import('./apply-installation.ts');
-    return applyInstallation(client, { sections, tasks, sets }, options, terminal);
+    return applyInstallation(client, { sections, tasks: ordered.value, sets }, options, terminal);
   }
-  const plan = await planTasks(client, tasks, sets, options, terminal);
+  const plan = await planTasks(client, ordered.value, sets, options, terminal);
   if (!plan.ok) return printFailure(terminal, plan);
   if (plan.refusals.length > 0) return printApplyErrors(plan.refusals, options, terminal);
   const outcome = await executeTaskPlan(plan, options, terminal);

@@ -1,6 +1,7 @@
 import { isRecord } from '../../lib/base/is-record.ts';
 import { extractRawJson } from '../../lib/text/json-span.ts';
 import { minifyJson } from '../../tasks/callbacks/callback-text.ts';
+import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { TASK_FIELD_DEFAULTS } from './export.ts';
 import type { JsonObject } from './task-files.ts';
 
@@ -50,6 +51,7 @@ function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<st
   const { body: _, method = TASK_FIELD_DEFAULTS.method, ...request } = isRecord(task.callback) ? task.callback : {};
   const withDefaults: JsonObject = {
     ...TASK_FIELD_DEFAULTS,
+    schedule: INHERITED_SCHEDULE,
     ...task,
     retry: { ...(TASK_FIELD_DEFAULTS.retry as object), ...(task.retry as object | undefined) },
     callback: { method: String(method).toUpperCase(), ...request },

@@ -2,6 +2,7 @@ import { isRecord } from '../../lib/base/is-record.ts';
 import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
+import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
@@ -61,13 +62,16 @@ export async function exportInstallation(options: ExportOptions, context: Comman
   return EXIT_CODES.done;
 }
 
-function addTaskState(task: ExportedTask, namespace: string, initial: JsonObject): ExportedTask {
+function addTaskState(task: ExportedTask, namespace: string, captured: JsonObject): ExportedTask {
   const { callback, ...rest } = task.fields;
   const definition: JsonObject = rest;
   // Older versions stored an interval of days without a time zone. It must not get the default zone of the new node.
   const parsed = parseSchedule(String(definition.schedule), { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' });
   const needsZone = parsed.ok && parsed.value.kind === 'every' && parsed.value.timezone !== undefined;
   const zone = needsZone && definition.timezone === undefined ? { timezone: 'UTC' } : {};
+  // The seed and the anchor of an inherited schedule belong to the upstream task.
+  const { seed: _, anchor: __, ...own } = captured;
+  const initial = definition.schedule === INHERITED_SCHEDULE ? own : captured;
   const state = Object.keys(initial).length > 0 ? { initial } : {};
   return {
     ...task,

@@ -5,6 +5,7 @@ import { extractRawJson } from '../../lib/text/json-span.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { TASK_FIELD_ENTRIES } from '../../tasks/fields/task-fields.ts';
 import { DEFAULT_RETRY_POLICY } from '../../tasks/limits.ts';
+import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
@@ -92,6 +93,9 @@ const READ_ONLY_FIELDS: readonly string[] = [
   'finished_at',
 ] satisfies (keyof ReceivedTask)[];
 
+/** Fields that the API returns for an inherited schedule, but that belong to the upstream task. */
+const INHERITED_FIELDS: readonly string[] = ['timezone', 'dst'] satisfies (keyof ReceivedTask)[];
+
 export const TASK_FIELD_DEFAULTS: JsonObject = {
   name: null,
   tags: [],
@@ -112,7 +116,8 @@ export function toExportedTask(task: ReceivedTask, body: string | null, set: str
   const { key: _, callback = {}, tags = [], ...rest } = task;
   const { body: __, ...request } = callback;
   const exportedTags = tags.filter((tag) => set === null || tag !== formatSetTag(set));
-  const writableFields = Object.entries(rest).filter(([name]) => !READ_ONLY_FIELDS.includes(name));
+  const omitted = task.schedule === INHERITED_SCHEDULE ? [...READ_ONLY_FIELDS, ...INHERITED_FIELDS] : READ_ONLY_FIELDS;
+  const writableFields = Object.entries(rest).filter(([name]) => !omitted.includes(name));
   const key = task.key ?? '';
   const fields = { key, ...omitDefaults({ ...Object.fromEntries(writableFields), tags: exportedTags }) };
   // An explicit timeout is written even if it equals the default.

@@ -165,7 +165,7 @@ interface BulkSendResult {
   readonly changes: readonly TaskApplyResult[];
   /** One line per validation error, with its location in the file. */
   readonly refusals: readonly string[];
-  /** The tasks that the quota refused. Each has one line in `refusals`. */
+  /** The tasks that the quota refused, and those that need them as upstream tasks. Each has one line in `refusals`. */
   readonly overQuota: readonly TaskFileEntry[];
   /** The tasks that the node rejected only because their instant or their end has passed. */
   readonly past: readonly TaskFileEntry[];
@@ -184,8 +184,8 @@ const BATCH_TASKS_MAX = 1_000;
 const BATCH_BYTES_MAX = 1_024 * 1_024;
 
 /**
- * Sends the tasks in batches. Resending after a failure is safe, because the node reports tasks that it already has as
- * unchanged.
+ * Sends the tasks in batches. Upstream tasks must come first. Resending after a failure is safe, because the node
+ * reports tasks that it already has as unchanged.
  */
 export async function sendTaskBatches(
   client: ApiClient,
@@ -196,7 +196,8 @@ export async function sendTaskBatches(
   const refusals: string[] = [];
   const overQuota: TaskFileEntry[] = [];
   const past: TaskFileEntry[] = [];
-  const assumed = assume === undefined ? '' : `"assume":${JSON.stringify(assume)},`;
+  /** The keys that the earlier requests of a dry run would have written. */
+  const unwrittenKeys = new Set<string>();
   const label = dryRun ? 'tasks compared' : 'tasks applied';
   const stopProgress = showProgress(terminal, () => ({
     done: changes.length + refusals.length + past.length,
@@ -205,6 +206,8 @@ export async function sendTaskBatches(
   }));
   try {
     for (const batch of splitIntoBatches(tasks)) {
+      const neededKeys = batch.flatMap(({ after }) => after).filter((key) => unwrittenKeys.has(key));
+      const assumed = formatAssumptions(assume, new Set(neededKeys));
       const body = `{"dry_run":${dryRun},${assumed}"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
       const request = {
         route: 'writeTasks',
@@ -218,7 +221,10 @@ export async function sendTaskBatches(
       for (const [at, task] of batch.entries()) {
         const item = response.json.items?.[at] ?? {};
         const { error = {} } = item;
-        if (error.code === 'quota_exceeded') overQuota.push(task);
+        const lacksUpstream =
+          item.result === 'refused' && task.after.some((key) => overQuota.some((one) => one.key === key));
+        if (error.code === 'quota_exceeded' || lacksUpstream) overQuota.push(task);
+        if (dryRun && item.result !== 'unchanged') unwrittenKeys.add(task.key);
         if (item.result !== 'refused') changes.push(toApplyResult(task, item));
         else if (isPastError(task, error)) past.push(task);
         else refusals.push(...formatTaskErrors(task, error));
@@ -228,6 +234,12 @@ export async function sendTaskBatches(
     stopProgress();
   }
   return { ok: true, changes, refusals, overQuota, past };
+}
+
+/** Formats the field `assume` of a request. It has `keys` only if there are any, because an older node rejects them. */
+function formatAssumptions(settings: Assumptions | undefined, keys: ReadonlySet<string>): string {
+  const assume = keys.size === 0 ? settings : { calendars: [], limits: [], ...settings, keys: [...keys] };
+  return assume === undefined ? '' : `"assume":${JSON.stringify(assume)},`;
 }
 
 const toApplyResult = (task: TaskFileEntry, item: WriteResult): TaskApplyResult => ({
@@ -246,15 +258,20 @@ const isPastError = (task: TaskFileEntry, { code, reason, detail = '' }: WriteEr
 function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly TaskFileEntry[]> {
   let batch: TaskFileEntry[] = [];
   let bytes = 0;
+  // A request can assume as many keys as it can have tasks.
+  let links = 0;
   for (const task of tasks) {
     const taskBytes = Buffer.byteLength(task.json);
-    if (batch.length === BATCH_TASKS_MAX || (batch.length > 0 && bytes + taskBytes > BATCH_BYTES_MAX)) {
+    const isTooLarge = bytes + taskBytes > BATCH_BYTES_MAX || links + task.after.length > BATCH_TASKS_MAX;
+    if (batch.length === BATCH_TASKS_MAX || (batch.length > 0 && isTooLarge)) {
       yield batch;
       batch = [];
       bytes = 0;
+      links = 0;
     }
     batch.push(task);
     bytes += taskBytes;
+    links += task.after.length;
   }
   if (batch.length > 0) yield batch;
 }

@@ -29,6 +29,8 @@ export interface TaskFileEntry {
   readonly withKey: (key: string) => string;
   /** The callback URL, or an empty string if there is none. */
   readonly url: string;
+  /** The keys of its upstream tasks. The node reports an invalid value. */
+  readonly after: readonly string[];
   /** Returns the location of the task, such as `tasks.yaml:12`, or of the field that a JSON Pointer identifies. */
   readonly locate: (pointer?: string) => string;
 }
@@ -146,7 +148,8 @@ function prepareTask(
   const withKey = (other: string) => serializeTask({ ...tagged, key: other }, body);
   const { callback } = fields;
   const url = isRecord(callback) && typeof callback.url === 'string' ? callback.url : '';
-  return ok({ key, namespace, json: withKey(key), withKey, url, locate });
+  const after = Array.isArray(fields.after) ? fields.after.filter((one) => typeof one === 'string') : [];
+  return ok({ key, namespace, json: withKey(key), withKey, url, after, locate });
 }
 
 /**

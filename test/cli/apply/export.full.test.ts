@@ -64,6 +64,8 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
     { json: { code: 0, no: { '1': '0', '<<': true, url: {} } } },
     { contains: ['no', ' a: #b\n'], not_contains: ['1.0'], or_status: [409, 404] },
   ],
+  // It needs other tasks, so `task-links.test.ts` covers it.
+  after: [null],
 };
 
 const INSTANTS = ['2099-12-24T09:00:00+01:00', '4102444800'];

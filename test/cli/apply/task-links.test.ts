@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { createTemporaryDirectory } from '../cli-harness.ts';
+import { startServedNode } from '../served-node.ts';
+
+/** Every task has its own URL, so that none is taken for a renamed one. */
+const task = (key: string, fields: object) => ({ key, callback: { url: `http://127.0.0.1:9000/${key}` }, ...fields });
+const DUMP = task('dump', { schedule: '0 2 * * *' });
+const UPLOAD = task('upload', { after: ['dump'] });
+
+async function startNode(t: TestContext) {
+  const node = await startServedNode(t, Date.UTC(2027, 0, 4, 8));
+  const file = join(createTemporaryDirectory(t), 'tasks.json');
+  function applyText(text: string, ...flags: readonly string[]) {
+    writeFileSync(file, text);
+    return node.run('apply', file, ...flags);
+  }
+  const apply = (tasks: readonly object[], ...flags: readonly string[]) =>
+    applyText(JSON.stringify({ set: 's', tasks }, null, 1), ...flags);
+  return { ...node, apply, applyText };
+}
+
+test('apply orders tasks across requests, and a dry run assumes only the keys that are not stored', async (t) => {
+  const { apply, requests } = await startNode(t);
+  // A request has at most 1,000 links, so that it can assume all their keys.
+  const keys = Array.from({ length: 20 }, (_, index) => `root-${index}`);
+  const roots = keys.map((key) => task(key, { schedule: '@yearly' }));
+  const joins = Array.from({ length: 50 }, (_, index) => task(`join-${index}`, { after: keys }));
+  const tasks = [UPLOAD, ...joins, task('mail', { after: ['upload'] }), DUMP, ...roots];
+  const listAssumed = () =>
+    requests
+      .splice(0)
+      .flatMap(({ url, body }) => (url.endsWith('/bulk') ? [JSON.parse(body).assume?.keys.sort()] : []));
+  const dryRun = await apply(tasks, '--dry-run');
+  assert.match(dryRun.out, /^73 created/m, dryRun.err);
+  assert.deepEqual(listAssumed(), [undefined, [...keys, 'upload'].sort()]);
+  assert.match((await apply(tasks)).out, /^73 created/m);
+  listAssumed();
+  assert.match((await apply(tasks)).out, /73 unchanged/);
+  assert.deepEqual(listAssumed(), [undefined, undefined]);
+});
+
+test('apply names the tasks of a cycle, and sends nothing', async (t) => {
+  const { apply, requests } = await startNode(t);
+  const links = { outside: ['a'], a: ['dump', 'b'], b: ['c'], c: ['a'] };
+  const { code, err } = await apply([DUMP, ...Object.entries(links).map(([key, after]) => task(key, { after }))]);
+  assert.match(err, /tasks.json:\d+: after: the links form a cycle: c runs after a runs after b runs after c\n/);
+  assert.deepEqual([code, requests], [1, []]);
+  assert.match((await apply([task('a', { after: ['a'] })])).err, /cycle: a runs after a\n/);
+});
+
+test('equal keys in two namespaces form no cycle', async (t) => {
+  const { apply } = await startNode(t);
+  const reversed = [task('dump', { after: ['upload'] }), task('upload', { schedule: '@daily' })];
+  const { code, err } = await apply([UPLOAD, DUMP, ...reversed.map((one) => ({ ...one, namespace: 'shop' }))]);
+  assert.equal(code, 0, err);
+});
+
+test('apply warns of an upstream task that the same file creates', async (t) => {
+  const { apply } = await startNode(t);
+  const { err } = await apply([{ ...UPLOAD, schedule: '30 1 * * *' }, DUMP]);
+  assert.match(err, /^xcron: warning: upload: "dump" is due 30m after this task/m);
+});
+
+test('a dry run shows an omitted schedule as inherited', async (t) => {
+  const { apply } = await startNode(t);
+  await apply([DUMP, { ...UPLOAD, schedule: '@daily' }]);
+  assert.match((await apply([DUMP, UPLOAD], '--dry-run')).out, /schedule +@daily +→ +@after/);
+});
+
+test('apply --prune warns of the dependent tasks that remain, also in a dry run', async (t) => {
+  const { apply, run } = await startNode(t);
+  const relinked = task('relinked', { schedule: '@daily' });
+  await apply([DUMP, UPLOAD, task('pruned', { after: ['dump'] }), { ...relinked, after: ['dump'] }]);
+  await run('task', 'create', '--key', 'foreign', '--after', 'dump', '--url', 'http://127.0.0.1:9000/');
+  const warning = /^xcron: warning: dump: --prune removes this key, .*: upload, foreign$/m;
+  assert.doesNotMatch((await apply([UPLOAD, relinked], '--dry-run')).err, /removes this key/);
+  assert.match((await apply([UPLOAD, relinked], '--prune', '--dry-run')).err, warning);
+  const renamed = await apply([UPLOAD, relinked, { ...DUMP, key: 'backup' }], '--prune', '--dry-run');
+  assert.match(renamed.out, /key \(was dump\)/);
+  assert.match(renamed.err, warning);
+  assert.match((await apply([UPLOAD, relinked], '--prune')).err, warning);
+});
+
+test('apply --prune replaces a chain at the quota', async (t) => {
+  const { served, apply } = await startNode(t);
+  await served.request('POST', '/v1/cluster/set-quota', { json: { namespace: 'shop', tasks: 2 } });
+  await apply([task('a', { schedule: '@daily' }), task('b', { schedule: '@daily' })], '--namespace', 'shop');
+  const { out, err } = await apply([UPLOAD, DUMP], '--namespace', 'shop', '--prune');
+  assert.match(out, /^2 created .* 2 cancelled/m, err);
+});
+
+test('an export has nothing that a task only inherits, and round-trips', async (t) => {
+  const { apply, applyText, run, readTask } = await startNode(t);
+  const hashed = { schedule: 'H 2 * * *', timezone: 'Asia/Tokyo', dst: 'skip', jitter: '5m', except: ['2027-12-24'] };
+  const roots = [task('z-cron', hashed), task('z-interval', { schedule: '@every 7h' })];
+  await apply([...roots, task('a', { after: ['z-cron'] }), task('b', { after: ['z-interval'] })]);
+  await run('task', 'pause', 'key:b');
+  for (const flags of [[], ['--all']]) {
+    const { out } = await run('export', '--format', 'json', ...flags);
+    const [a, b] = ['a', 'b'].map((key) => JSON.parse(out).tasks.find((one) => one.key === key));
+    assert.deepEqual(a, task('a', { schedule: '@after', after: ['z-cron'], tags: ['set:s'] }));
+    assert.deepEqual(b.initial, flags.length === 0 ? undefined : { paused: true });
+    assert.match((await applyText(out)).out, /0 created · 0 changed · 4 unchanged/);
+    const other = await startNode(t);
+    assert.match((await other.applyText(out)).out, /4 created/);
+    const original = flags.length === 0 ? await other.readTask('z-cron') : await readTask('a');
+    assert.equal((await other.readTask('a')).next_at, original.next_at);
+  }
+});
