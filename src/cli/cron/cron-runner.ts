@@ -35,6 +35,11 @@ interface CronRunnerOptions {
 const SLOTS = 10_000;
 const REQUEST_TIMEOUT_MS = 10_000;
 
+const MISSED_TEXTS: ReadonlyMap<unknown, string> = new Map([
+  ['overlap', 'skipped, because the previous one is still running'],
+  ['upstream', 'missed, because a line that it runs after had not succeeded'],
+]);
+
 /** The worker for one version of the crontab. After a reload, it only finishes its running commands. */
 interface Generation {
   readonly crontab: Crontab;
@@ -259,7 +264,7 @@ export class CronRunner {
     for await (const { task, at, from, reason } of client.missed({ tag: toOwnerTag(app), since: '1m' })) {
       if (at <= lastAt) break;
       if (at > this.#missedAt) this.#missedAt = at;
-      const what = reason === 'overlap' ? 'skipped, because the previous one is still running' : `missed (${reason})`;
+      const what = MISSED_TEXTS.get(reason) ?? `missed (${reason})`;
       if (task.namespace === namespace) log(`${task.key?.slice(app.length + 1)}: the runs from ${from} were ${what}`);
     }
   }

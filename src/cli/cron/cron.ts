@@ -125,6 +125,7 @@ function printPreview(crontab: Crontab, terminal: Terminal): void {
       input,
       alerts: schedule === null ? null : entry.mailUrl,
       when,
+      after: entry.settings.after?.join(', '),
       next: next.map(({ local }) => local).join(', '),
     };
     terminal.out(`line ${line}: ${name}`);

@@ -1,0 +1,89 @@
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { syncSchedules } from '../../../src/cli/cron/line-schedules.ts';
+import { checkCrontabFile, listLines } from '../../../src/cli/cron/load-crontab.ts';
+import { connect } from '../../../src/client/client.ts';
+import { startServedNode } from '../served-node.ts';
+
+const line = (settings: string, schedule = '0 2 * * *'): string => `# xcron: ${settings}\n${schedule} true\n`;
+
+/** Loads files in the order of their age. */
+function load(...texts: readonly string[]) {
+  const printed: string[] = [];
+  const print = (message: string): void => void printed.push(message);
+  const files = texts.map((text, index) => {
+    const path = `/crontab${index}`;
+    const entries = checkCrontabFile(path, text, { dialect: 'cron', users: false }, print) ?? [];
+    return { path, text, modifiedAtMs: index, entries };
+  });
+  return { lines: listLines(files, print), printed: printed.join('\n') };
+}
+
+async function startNode(t: TestContext, featureLevel?: number) {
+  const node = await startServedNode(t, Date.UTC(2027, 0, 4, 1), featureLevel);
+  /** Returns the warnings. */
+  async function sync(text: string): Promise<string> {
+    const warnings: string[] = [];
+    const warn = (message: string): void => void warnings.push(message);
+    const context = { client: connect({ url: node.url }), app: 'cron', namespace: null, log() {}, warn };
+    const crontab = { lines: load(text).lines, timezone: 'UTC', unusablePaths: [] };
+    await syncSchedules(context, crontab, { mayChange: true, mayPrune: true });
+    return warnings.join('\n');
+  }
+  return { ...node, sync };
+}
+
+test('a file is rejected unless after names different scheduled lines above', () => {
+  const tooMany = Array.from({ length: 21 }, (_, index) => `n${index}`).join('+');
+  for (const [text, message] of [
+    [line('after=a') + line('name=a'), /:2: after names a, but no line above it in this file has name=a$/],
+    [line('name=a after=a'), /:2: a line cannot run after itself$/],
+    [line('name=a') + line('after=a+a'), /:3: "after=a\+a" is invalid; allowed: up to 20 different names/],
+    [line('name=a') + line('after=a+'), /is invalid/],
+    [line(`after=${tooMany}`), /is invalid/],
+    [line('name=a') + line('name=b') + line('after=a,b'), /join their names with \+$/],
+    [line('name=a', '@reboot') + line('after=a'), /:4: after cannot link an @reboot line$/],
+    [line('name=a') + line('after=a', '@reboot'), /:4: after cannot link an @reboot line$/],
+  ] as const) {
+    const { lines, printed } = load(text);
+    assert.match(printed, message);
+    assert.deepEqual(lines, []);
+  }
+});
+
+test('a disabled upstream line only causes a warning, because an error would keep it running', () => {
+  const { lines, printed } = load(line('name=a', '0 0 31 2 *') + line('name=b after=a'));
+  assert.match(printed, /warning: \/crontab0:4: this line will not run, because it runs after a/);
+  assert.equal(lines.length, 1);
+});
+
+test("a line never waits for another file's line of the same name", () => {
+  const { lines, printed } = load(line('name=a'), line('name=a') + line('name=b after=a'));
+  assert.match(printed, /crontab1:4 does not run: it runs after a, whose name is taken/);
+  assert.equal(lines.length, 1);
+});
+
+test('linked lines keep their times, and the warnings of the node are printed', async (t) => {
+  const { sync, readTask } = await startNode(t);
+  const above = line('name=upload') + line('name=verify');
+  assert.equal(await sync(above + line('name=prune after=upload+verify', '0 6 * * *')), '');
+  const { after, schedule } = await readTask('cron:prune');
+  assert.deepEqual([after, schedule], [['cron:upload', 'cron:verify'], '0 6 * * *']);
+  assert.match(await sync(above + line('name=prune after=upload', '30 1 * * *')), /:6: "cron:upload" is due 30m after/);
+  assert.match(await sync(above + line('name=prune')), /:6: the task no longer runs after "cron:upload"$/);
+});
+
+test('removed lines warn only of the dependent tasks that remain', async (t) => {
+  const { sync, run } = await startNode(t);
+  await sync(line('name=dump') + line('name=upload after=dump'));
+  await run('task', 'create', '--key', 'foreign', '--after', 'cron:dump', '--url', 'http://127.0.0.1:9000/');
+  assert.match(await sync(line('name=other')), /^these tasks run after "cron:dump", and will fail [^:]*: foreign$/);
+});
+
+test('during an upgrade, a linked line is not registered, and the next lines keep their settings', async (t) => {
+  const { sync, readTask } = await startNode(t, 17);
+  const warnings = await sync(line('name=a') + line('name=b after=a') + line('name=c'));
+  assert.match(warnings, /^\/crontab0:4 is not registered as cron:b: .*finish the upgrade first.*$/);
+  assert.equal((await readTask('cron:b')).code, 'task_not_found');
+  assert.equal((await readTask('cron:c')).start_within, '5m');
+});
