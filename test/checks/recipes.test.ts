@@ -304,7 +304,7 @@ describe('the recipes in the docs', () => {
     await once(dkron, 'listening');
     reader.save('from-dkron.mjs', { 8080: (dkron.address() as AddressInfo).port });
     const output = await reader.run('node from-dkron.mjs');
-    assert.match(output, /2 created/);
+    assert.match(output, /4 created/);
     assert.match(output, /dkron-call loses these settings: expectCode 200, expectCode 503\n/);
     assert.match(output, /dkron-once loses these settings: expectBody\n/);
     for (const name of ['by-hand', 'off', 'expired', 'past', 'too-late', 'kafka', 'shell'])
@@ -323,6 +323,11 @@ describe('the recipes in the docs', () => {
     assert.match(output, /dkron-shell is skipped: add "@every 1h30m date" to a crontab/);
     assert.equal(Date.parse(call.ends_at ?? ''), Date.UTC(2098, 0, 1));
     assert.equal((await taskOf('dkron-once')).schedule, '2099-01-01T00:00:00Z');
+    const last = await taskOf('dkron-last');
+    assert.deepEqual([last.after, last.schedule, last.next_at], [['dkron-next'], '@after', call.next_at]);
+    assert.match(output, /dkron-next loses these settings: expires_at\n/);
+    assert.match(output, /dkron-orphan is skipped: it runs after dkron-off, which is not converted/);
+    assert.match(output, /dkron-after-once is skipped: it runs after dkron-once, which runs only once/);
   });
 
   test('this file runs every program and command block of the recipe pages', () => {
@@ -349,6 +354,12 @@ const DKRON_JOB = {
   concurrency: 'allow',
 };
 const DKRON_JOBS = [
+  ...[
+    { name: 'dkron-last', parent_job: 'dkron-next', schedule: '' },
+    { name: 'dkron-next', parent_job: 'dkron-call', schedule: '@manually', expires_at: '2097-01-01T00:00:00Z' },
+    { name: 'dkron-orphan', parent_job: 'dkron-off', schedule: '' },
+    { name: 'dkron-after-once', parent_job: 'dkron-once', schedule: '' },
+  ].map((job) => ({ ...DKRON_JOB, executor: 'http', executor_config: { url: 'http://127.0.0.1:9/' }, ...job })),
   {
     ...DKRON_JOB,
     ...{ name: 'dkron-call', schedule: '0 30 4 * * *', timezone: 'Asia/Tokyo', retries: 2, concurrency: 'forbid' },
