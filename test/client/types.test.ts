@@ -21,6 +21,7 @@ import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 /** The client's request types are handwritten. This table maps each to its counterpart in /openapi.json. */
 const REQUESTS = {
   NewTask: 'CreateTask',
+  NewDependentTask: 'CreateTask',
   TaskChanges: 'UpdateTask',
   Timing: 'PreviewNewTaskRequest',
   Report: 'ReportExecutionRequest',

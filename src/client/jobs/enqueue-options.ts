@@ -77,6 +77,10 @@ type JobFields = JobTiming & Pick<NewJob, 'if_exists' | 'idempotency_key' | 'gro
 
 /** Translates the options of a call or an item into the fields of its job, apart from the key and the settings. */
 export function parseJobOptions(method: EnqueueMethod, given: EnqueueOptions): JobFields {
+  if (Object.keys(given ?? {}).includes('after'))
+    throw new TypeError(
+      `${method}() has no option after: set it in the definition of a recurring job, or use schedule() with a delay`,
+    );
   rejectUnknownOptions(method, given, OPTIONS_BY_METHOD[method]);
   const options = given as ScheduleOptions | undefined;
   const isTimed = method === 'schedule' || TIMING_OPTIONS.some((option) => options?.[option] !== undefined);

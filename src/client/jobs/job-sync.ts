@@ -2,8 +2,9 @@ import { runDetached } from '../async-context.ts';
 import { hasScheduleEnded } from '../ended-schedule.ts';
 import { XcronError } from '../errors.ts';
 import { isRetryable, sleep } from '../requests/retry.ts';
-import type { CallOptions, NewTask } from '../types.ts';
+import type { CallOptions, NewTask, Task } from '../types.ts';
 import type { ErrorHook, Receiving } from '../worker/worker-types.ts';
+import { type LinkedTask, sortUpstreamFirst } from './job-links.ts';
 import type { TaskClient } from './job-task-client.ts';
 
 export interface SyncOptions extends CallOptions {
@@ -19,11 +20,11 @@ export interface AppSchedules {
   readonly client: TaskClient;
   readonly app: string;
   readonly namespace: string | undefined;
+  /** Upstream jobs come first, because a node refuses an unknown key in `after`. */
   readonly schedules: readonly JobSchedule[];
 }
 
-interface JobSchedule {
-  readonly key: string;
+interface JobSchedule extends LinkedTask {
   buildTask(): Promise<Omit<NewTask, 'key'>>;
 }
 
@@ -35,21 +36,39 @@ export async function syncSchedules(
   context: AppSchedules,
   { prune = false, ...options }: SyncOptions,
 ): Promise<SyncResult> {
-  const { client, app, schedules } = context;
   const keys: Record<keyof SyncResult, string[]> = { created: [], changed: [], unchanged: [], pruned: [] };
-  for (const schedule of schedules) keys[await register(context, schedule, options)].push(schedule.key);
+  for (const schedule of context.schedules) {
+    const { result } = await register(context, schedule, options);
+    keys[result].push(schedule.key);
+  }
   if (!prune) return keys;
+  // Dependent tasks are cancelled first. Otherwise their waiting runs would fail, and alert.
+  for (const { id, key } of sortUpstreamFirst(await listRemovedSchedules(context, options)).reverse()) {
+    logWarnings(key, await context.client.cancel(id, options));
+    keys.pruned.unshift(key);
+  }
+  return keys;
+}
+
+async function listRemovedSchedules(
+  context: AppSchedules,
+  options: CallOptions,
+): Promise<readonly (LinkedTask & Pick<Task, 'id'>)[]> {
+  const { client, app, schedules } = context;
   const defined = new Set(schedules.map(({ key }) => key));
-  for await (const { id, key, namespace, finished_at } of client.list({ tag: `app:${app}` }, options)) {
+  const removed = [];
+  for await (const { id, key, after, namespace, finished_at } of client.list({ tag: `app:${app}` }, options)) {
     // A client without a namespace lists the tasks of all namespaces.
     if ((namespace ?? undefined) !== context.namespace) continue;
     const [owner, , ...jobKey] = key?.split(':') ?? [];
     const isSchedule = key !== null && owner === app && jobKey.length === 0;
-    if (!isSchedule || defined.has(key) || finished_at !== null) continue;
-    await client.cancel(id, options);
-    keys.pruned.push(key);
+    if (isSchedule && !defined.has(key) && finished_at === null) removed.push({ id, key, after });
   }
-  return keys;
+  return removed;
+}
+
+function logWarnings(key: string, { warnings = [] }: Task): void {
+  for (const warning of warnings) console.warn(`xcron: ${key}: ${warning}`);
 }
 
 /**
@@ -60,14 +79,15 @@ async function register(
   { client, app }: AppSchedules,
   { key, buildTask }: JobSchedule,
   options: CallOptions,
-): Promise<'created' | 'changed' | 'unchanged'> {
+): ReturnType<TaskClient['put']> {
   const task = await buildTask();
   try {
-    const { result } = await client.put(key, { ...task, tags: [`app:${app}`, ...(task.tags ?? [])] }, options);
+    const written = await client.put(key, { ...task, tags: [`app:${app}`, ...(task.tags ?? [])] }, options);
     // An old version of the app reverts the schedule whenever it starts.
-    if (result === 'changed')
+    if (written.result === 'changed')
       console.warn(`xcron: changed the schedule or settings of ${key}; it runs at "${task.schedule}"`);
-    return result;
+    logWarnings(key, written.task);
+    return written;
   } catch (error) {
     if (!(error instanceof XcronError) || error.status === null) throw error;
     error.message = `the schedule of the job ${key} is not registered: ${error.message}`;
@@ -77,20 +97,14 @@ async function register(
 
 /**
  * Registers the schedules and starts the worker. A schedule that has ended or exceeds the quota is only reported,
- * because it is the worker that frees the quota.
+ * because it is the worker that frees the quota. The same applies to the schedules that run after it.
  */
 export async function syncAndWork(
   context: AppSchedules,
   onError: ErrorHook,
   startWorker: () => Receiving | Promise<Receiving>,
 ): Promise<Receiving> {
-  const overQuota: JobSchedule[] = [];
-  for (const schedule of context.schedules)
-    await register(context, schedule, {}).catch((error: unknown) => {
-      if (!(error instanceof XcronError && (error.code === QUOTA_FULL || hasScheduleEnded(error)))) throw error;
-      onError(`xcron: ${error.message}`, error.status);
-      if (error.code === QUOTA_FULL) overQuota.push(schedule);
-    });
+  const overQuota = await registerOrReport(context, onError);
   const worker = await startWorker();
   const stopping = new AbortController();
   void runDetached(() => registerLater(context, overQuota, onError, stopping.signal));
@@ -102,6 +116,29 @@ export async function syncAndWork(
     },
   };
 }
+
+/** Returns the schedules that must wait for the quota. */
+async function registerOrReport(context: AppSchedules, onError: ErrorHook): Promise<readonly JobSchedule[]> {
+  const overQuota = new Set<string>();
+  const ended = new Set<string>();
+  for (const schedule of context.schedules) {
+    try {
+      const { task } = await register(context, schedule, {});
+      if (task.finished_at !== null) ended.add(schedule.key);
+    } catch (error) {
+      if (!(error instanceof XcronError)) throw error;
+      if (error.code === QUOTA_FULL || isRefusedForUpstream(error, schedule, overQuota)) overQuota.add(schedule.key);
+      else if (hasScheduleEnded(error) || isRefusedForUpstream(error, schedule, ended)) ended.add(schedule.key);
+      else throw error;
+      onError(`xcron: ${error.message}`, error.status);
+    }
+  }
+  return context.schedules.filter(({ key }) => overQuota.has(key));
+}
+
+/** Whether the error may only mean that one of the unavailable tasks does not exist or has finished. */
+const isRefusedForUpstream = ({ code }: XcronError, { after }: JobSchedule, unavailable: Set<string>): boolean =>
+  code === 'schedule_refused' && (after ?? []).some((key) => unavailable.has(key));
 
 async function registerLater(
   context: AppSchedules,

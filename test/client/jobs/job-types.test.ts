@@ -23,6 +23,9 @@ const VALID = [
   "clinic.remind.enqueue({ who: 'Ada' }, { key: 'a', ifExists: 'keep', priority: 1, group: 7, idempotencyKey: 'e' });",
   "clinic.remind.schedule({ who: 'Ada' }, { key: 'a', debounce: '30s' });",
   "defineJob('a', { input, schedule: '@daily', data: { text: '' }, run() {} });",
+  "defineJob('a', { after: ['b'], overlap: 'skip', run() {} });",
+  "defineJob('a', { input, after: ['b'], schedule: '@daily', data: { text: '' }, run() {} });",
+  "connect().put('a', { after: ['b'], callback: { url: 'xcron://a/' } });",
   "defineJob<{ id: number }>('a', { run: ({ data, signal }) => signal.aborted || data.id.toFixed() });",
 ];
 const INVALID = [
@@ -38,6 +41,10 @@ const INVALID = [
   "clinic.remind.schedule({ who: 'Ada' }, { at: new Date(), delay: '30s' });",
   "defineJob('a', { input, schedule: '@daily', run() {} });",
   "defineJob('a', { input, run: ({ data }) => data.missing });",
+  "defineJob('a', { input, after: ['b'], run() {} });",
+  "defineJob('a', { after: 'b', run() {} });",
+  "clinic.report.enqueue(undefined, { after: ['b'] });",
+  "connect().put('a', { callback: { url: 'xcron://a/' } });",
   "connect().app('tools', { work: count });",
 ];
 
