@@ -13,6 +13,9 @@ test('the Python job API passes its tests against a real node', (t) =>
 test('a Python handler receives the payload that was sent', (t) =>
   runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', '-m', 'unittest', 'test_payloads', 'test_options'));
 
+test('Python tasks and jobs run after others', (t) =>
+  runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_job_links.py'));
+
 test('the Python worker runs middleware and shuts down safely', (t) =>
   runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_workers.py'));
 

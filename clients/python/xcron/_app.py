@@ -18,12 +18,13 @@ from typing import Any, Protocol, TypedDict, TypeVar, overload
 from ._client import Client
 from ._errors import NonRetryableError, XcronError, _has_schedule_ended
 from ._event_loop import _await_inline, _resolve
-from ._job import Job, _Data, _JobSettings, _Return
+from ._job import Job, _Data, _JobSettings, _log_warnings, _Return
+from ._job_links import _check_upstream_jobs, _sort_upstream_first
 from ._key_order import _KeyOrder
 from ._payload import _to_json
 from ._poll import _BATCH_MAX
 from ._run import Run, _current_run, _parse_envelope
-from ._types import Duration
+from ._types import Duration, Task
 from ._worker import Receiver
 
 if typing.TYPE_CHECKING:
@@ -71,6 +72,9 @@ class App:
         """
         Decorates a function as a job. The annotation of its parameter validates the payload.
 
+        `after` names the recurring jobs of this app that each scheduled run waits for. A name with a colon is a task
+        key. Without a `schedule`, the job inherits that of the first one.
+
         A payload that would arrive changed is rejected, such as a subclass or a `SecretStr`. Classes in a union
         therefore need different fields, or a `Literal` field. A `datetime` keeps its instant and offset, but not the
         name of its zone. A dataclass ignores unknown fields, and a Pydantic model does not send private attributes.
@@ -110,16 +114,15 @@ class App:
     def sync(self, *, prune: bool = False) -> dict[str, list[str]]:
         """Registers the schedules, and returns their keys by outcome. `prune` cancels those that no job defines."""
         keys: dict[str, list[str]] = {"created": [], "changed": [], "unchanged": [], "pruned": []}
-        defined = {f"{self.name}:{name}": job for name, job in self._jobs.items() if "schedule" in job._settings}
-        for key, job in defined.items():
-            keys[job._register()].append(key)
-        for task in self.client.list(tag=f"app:{self.name}") if prune else ():
-            key = task["key"] or ""
-            # A client without a namespace lists the tasks of all namespaces.
-            is_own = task.get("namespace") == self.client._namespace and key.rpartition(":")[0] == self.name
-            if is_own and key not in defined and task["finished_at"] is None:
-                self.client.cancel(task["id"])
-                keys["pruned"].append(key)
+        schedules = self._list_schedules()
+        for job in schedules:
+            _, result = job._register()
+            keys[result].append(job._schedule_key)
+        removed = self._find_removed_schedules({job._schedule_key for job in schedules}) if prune else {}
+        keys["pruned"] = _sort_upstream_first({key: task.get("after") or () for key, task in removed.items()})
+        # Dependent tasks are cancelled first. Otherwise their waiting runs would fail, and alert.
+        for key in reversed(keys["pruned"]):
+            _log_warnings(self.client.cancel(removed[key]["id"]))
         return keys
 
     def work(self, *, stop_timeout: Duration | None = None, **options: Unpack[_WorkOptions]) -> None:
@@ -129,6 +132,22 @@ class App:
     def worker(self, **options: Unpack[_WorkOptions]) -> Receiver:
         """Returns a worker to `start` and `stop` in the background. It registers the schedules when it starts."""
         return _AppWorker(self, **options)
+
+    def _list_schedules(self) -> list[Job[Any, Any]]:
+        """Returns the recurring jobs. Upstream jobs come first, because a node refuses an unknown key in `after`."""
+        _check_upstream_jobs(self.name, {name: job._settings for name, job in self._jobs.items()})
+        jobs = {job._schedule_key: job for job in self._jobs.values() if "schedule" in job._settings}
+        return [jobs[key] for key in _sort_upstream_first({key: job._upstream_keys for key, job in jobs.items()})]
+
+    def _find_removed_schedules(self, defined: set[str]) -> dict[str, Task]:
+        removed = {}
+        for task in self.client.list(tag=f"app:{self.name}"):
+            key = task["key"] or ""
+            # A client without a namespace lists the tasks of all namespaces.
+            is_own = task.get("namespace") == self.client._namespace and key.rpartition(":")[0] == self.name
+            if is_own and key not in defined and task["finished_at"] is None:
+                removed[key] = task
+        return removed
 
     def _run_inline(self, run: Run) -> Any:
         """
@@ -171,7 +190,7 @@ class _AppWorker(Receiver):
         self._app = app
         for job in app._jobs.values():
             _ = job._payload_type  # An annotation that cannot be resolved fails here, and not in every run.
-        self._schedules = [job for job in app._jobs.values() if sync and "schedule" in job._settings]
+        self._schedules = app._list_schedules() if sync else []
         if len(app._jobs) <= _BATCH_MAX:  # Otherwise the worker gets all job types.
             self._description["jobs"] = list(app._jobs)
         # No SDK enqueues the notifications that name a job, so the node learns their settings here.
@@ -181,28 +200,39 @@ class _AppWorker(Receiver):
                 self._description["job_settings"][name] = own
 
     def start(self) -> None:
+        over_quota: set[str] = set()
+        ended: set[str] = set()
         for job in self._schedules:
             try:
-                job._register()
+                task, _ = job._register()
+                if task["finished_at"] is not None:
+                    ended.add(job._schedule_key)
             except XcronError as error:
                 # A full quota must not stop the worker that frees it.
-                has_ended = _has_schedule_ended(error)
-                if not has_ended and error.code != "quota_exceeded":
+                if error.code == "quota_exceeded" or _is_refused_for_upstream(error, job, over_quota):
+                    over_quota.add(job._schedule_key)
+                elif _has_schedule_ended(error) or _is_refused_for_upstream(error, job, ended):
+                    ended.add(job._schedule_key)
+                else:
                     raise
                 self._report_error(error, None)
-                if not has_ended:
-                    threading.Thread(target=self._register_later, args=(job,), daemon=True).start()
+        if pending := [job for job in self._schedules if job._schedule_key in over_quota]:
+            threading.Thread(target=self._register_later, args=(pending,), daemon=True).start()
         super().start()
 
-    def _register_later(self, job: Job[Any, Any]) -> None:
+    def _register_later(self, pending: list[Job[Any, Any]]) -> None:
         delay = 1
         while not self._is_stopping:
-            try:
-                job._register()
-                return
-            except XcronError as error:
-                if error.code != "quota_exceeded":
+            for job in tuple(pending):
+                try:
+                    job._register()
+                    pending.remove(job)
+                except XcronError as error:
+                    if error.code == "quota_exceeded":  # The later jobs may run after this one.
+                        break
                     self._report_error(error, None)
+            if not pending:
+                return
             time.sleep(delay)
             delay = min(2 * delay, 60)
 
@@ -211,6 +241,11 @@ class _AppWorker(Receiver):
 
     def _success_result(self, returned: object) -> dict[str, Any]:
         return {"status": 204} if returned is None else {"status": 200, "output": _encode_result(returned)}
+
+
+def _is_refused_for_upstream(error: XcronError, job: Job[Any, Any], unavailable: set[str]) -> bool:
+    """Whether the error may only mean that one of the unavailable tasks does not exist or has finished."""
+    return error.code == "schedule_refused" and not unavailable.isdisjoint(job._upstream_keys)
 
 
 def _encode_result(returned: object) -> str:

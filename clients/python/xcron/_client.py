@@ -132,9 +132,14 @@ class Client:
         with _naming_required_version():
             return cast("JobView | None", self._find(f"{self._root}/jobs/{job_id}{query}"))
 
-    def list(self, *, tag: str | None = None, state: str | None = None, name: str | None = None) -> Iterator[Task]:
-        """Yields all matching tasks, fetching pages as needed. `name` matches a substring of the name."""
-        return self._paginate(f"{self._root}/tasks", {"tag": tag, "state": state, "name": name})
+    def list(
+        self, *, tag: str | None = None, state: str | None = None, name: str | None = None, upstream: str | None = None
+    ) -> Iterator[Task]:
+        """
+        Yields all matching tasks, fetching pages as needed. `name` matches a substring of the name, and `upstream` a
+        key in `after`.
+        """
+        return self._paginate(f"{self._root}/tasks", {"tag": tag, "state": state, "name": name, "upstream": upstream})
 
     def update(self, task: str, changes: NewTask, *, seen: Task | None = None) -> Task:
         """

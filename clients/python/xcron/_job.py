@@ -20,6 +20,7 @@ from ._encoding import _encode_json
 from ._enqueued_job import EnqueuedJob
 from ._error_reporting import _log
 from ._errors import NonRetryableError, PayloadRejectedError, XcronError
+from ._job_links import _to_upstream_key
 from ._job_type import _JobOwner, _JobType
 from ._key_order import _order_key
 from ._options import _RUN_FIELDS, _check_option, _format_options, _parse_settings
@@ -27,7 +28,7 @@ from ._payload import _parse_payload
 from ._round_trip import _to_stored_payload
 from ._threads import _write_in_thread
 from ._transport import _request_id
-from ._types import Duration, Instant, NewTask, Retry, _Id
+from ._types import Duration, Instant, NewTask, Retry, Task, _Id
 
 if typing.TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -87,6 +88,17 @@ def _check_items(items: Iterable[_Data]) -> Iterable[_Data]:
     return items
 
 
+def _reject_after(options: Mapping[str, object]) -> None:
+    if "after" in options:
+        remedy = "set it in the definition of a recurring job, or use schedule() with a delay"
+        raise TypeError(f"a call has no option after: {remedy}")
+
+
+def _log_warnings(task: Task) -> None:
+    for warning in task.get("warnings", ()):
+        _log.warning("%s: %s", task["key"], warning)
+
+
 class Job(_JobType, Generic[_Data, _Return]):
     """A function that `App.job` has decorated. Calling it runs the function in this process."""
 
@@ -108,6 +120,7 @@ class Job(_JobType, Generic[_Data, _Return]):
         self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Options]
     ) -> EnqueuedJob:
         """Runs the job as soon as possible. A later call with the same key replaces a run that has not started."""
+        _reject_after(options)
         if unknown := options.keys() - _Options.__annotations__.keys():
             raise TypeError(f"enqueue() has no option {min(unknown)}")
         return self._submit(JobItem(data, key=key, **options))
@@ -116,6 +129,7 @@ class Job(_JobType, Generic[_Data, _Return]):
         self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]
     ) -> EnqueuedJob:
         """Runs the job `at` a time, after a `delay`, after `debounce` without a call, or repeatedly by `cron`."""
+        _reject_after(options)
         item = JobItem(data, key=key, **options)
         if len(item._options.keys() & _TIMING_FIELDS) != 1:
             raise TypeError("schedule() needs exactly one of the options at, delay, debounce and cron")
@@ -244,6 +258,7 @@ class Job(_JobType, Generic[_Data, _Return]):
 
     def _encode(self, item: JobItem[_Data], called_at: float | None) -> _Entry:
         """Validates the options and the payload of a call, and converts them to an item of `POST /v1/jobs`."""
+        _reject_after(item._options)
         _check_option(self.name, "retry", item._options.get("retry"))
         job = _format_options(item._options | ({} if item.key is None else {"key": item.key}))
         if len(job.keys() & _TIMING_FIELDS) > 1:
@@ -314,10 +329,20 @@ class Job(_JobType, Generic[_Data, _Return]):
         is_implied = stored is None and (self._default is None or self._default is _NO_PAYLOAD)
         return {"job": self.name, **({} if is_implied else {"data": stored}), **validated}
 
-    def _register(self) -> str:
-        """Creates or updates the task of the job's schedule, and returns what happened to it."""
+    @property
+    def _schedule_key(self) -> str:
+        return f"{self._app.name}:{self.name}"
+
+    @property
+    def _upstream_keys(self) -> Sequence[str]:
+        return [_to_upstream_key(self._app.name, name) for name in self._settings.get("after", ())]
+
+    def _register(self) -> tuple[Task, str]:
+        """Creates or updates the task of the job's schedule. Returns the task, and what happened to it."""
         app, task = self._app, dict(self._settings)
-        key = f"{app.name}:{self.name}"
+        key = self._schedule_key
+        if "after" in task:
+            task["after"] = self._upstream_keys
         task.pop("retention", None)  # A schedule is retained like any other task.
         body = self._envelope(task.pop("data", _NO_PAYLOAD), is_recurring=True)
         task["callback"] = {"url": f"xcron://{app.name}/{self.name}", "body": body}
@@ -329,4 +354,5 @@ class Job(_JobType, Generic[_Data, _Return]):
             raise
         if result == "changed":
             _log.warning("sync changed the schedule of the job %s, which is now %s", key, stored["schedule"])
-        return result
+        _log_warnings(stored)
+        return stored, result

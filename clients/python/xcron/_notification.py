@@ -29,6 +29,11 @@ class _Error(TypedDict):
     message: str
 
 
+class _Upstream(TypedDict):
+    key: str
+    cause: str  # "failed", "missed" or "paused".
+
+
 class _Details(TypedDict, total=False):
     task: _Task
     execution: _Execution
@@ -37,9 +42,10 @@ class _Details(TypedDict, total=False):
     response: Optional[_Response]
     text: str
     occurred_at: str
+    upstream: _Upstream  # The upstream task that has blocked the run for an hour.
 
 
 class Notification(_Details):
-    """The notification of a run has every field. Others, such as a test, have no task or execution."""
+    """The notification of a run has every field but `upstream`. Others, such as a test, have no task or execution."""
 
     type: str

@@ -9,6 +9,7 @@ from uuid import UUID
 
 from ._duration import _format_duration, _to_seconds
 from ._encoding import _format_id
+from ._job_links import _parse_after
 
 # The settings that apply to every run of a job. The others apply only to its schedule.
 _RUN_FIELDS = set(
@@ -59,7 +60,7 @@ _TYPES: dict[str, tuple[type, ...]] = {
     **dict.fromkeys(["expect.succeeded_by", "on_failure.url", "on_success.url"], (str,)),
     **dict.fromkeys(["on_failure.waiting", "on_failure.recovered"], (bool,)),
     **dict.fromkeys(["schedule", "starts_at", "ends_at"], (str, datetime)),
-    **dict.fromkeys(["tags", "except"], (list, tuple)),
+    **dict.fromkeys(["tags", "except", "after"], (list, tuple)),
     "timezone": (str, tzinfo),
     "data": (object,),
 }
@@ -94,6 +95,7 @@ def _format_timezone(zone: tzinfo, name: str) -> str:
 
 def _parse_settings(job: str, settings: Mapping[str, Any]) -> dict[str, Any]:
     """Returns the options of a job's definition in the format of the API. None selects an option's default."""
+    settings = _parse_after(job, settings)
     for name, value in settings.items():
         _check_option(job, name, value)
         if "schedule" not in settings and name not in _RUN_FIELDS:

@@ -60,6 +60,7 @@ _Except = TypedDict("_Except", {"except": "Sequence[str] | None"}, total=False)
 
 class _Settings(_Except, total=False):
     tags: Sequence[str]
+    after: Sequence[str] | None
     name: str | None
     description: str | None
     dst: Literal["once", "skip", "both"]
@@ -86,7 +87,7 @@ class _Settings(_Except, total=False):
 
 
 class NewTask(_Settings, total=False):
-    """A new task requires `schedule` and `callback`. An update contains only the fields to change."""
+    """A new task requires `callback`, and `schedule` or `after`. An update contains only the fields to change."""
 
     key: _Id
     schedule: Instant
@@ -111,6 +112,7 @@ class _StoredSettings(_Settings, total=False):
     group: str | None
     retention: str | None
     jitter: str | None
+    warnings: Sequence[str]  # Only in the response to a write, if it may have unexpected effects.
 
 
 class LastRun(TypedDict):
@@ -171,7 +173,20 @@ class _Result(TypedDict, total=False):
     counts_as: Literal["failed", "missed"]  # Set if the next run ended the retries of this one.
 
 
-class Execution(_Result):
+class _UpstreamRun(TypedDict):
+    key: str
+    state: Literal["pending", "succeeded", "failed", "missed"]
+    execution_id: str | None  # The matching run. None if there is none, or it is not retained.
+    task_id: str | None
+    run: int | None
+
+
+class _UpstreamWait(TypedDict, total=False):
+    upstream: Sequence[_UpstreamRun]  # Only for a task with `after`, and not for a manual run.
+    released_at: datetime | None  # When the run stopped waiting for them.
+
+
+class Execution(_Result, _UpstreamWait):
     id: str
     task_id: str
     run: int
