@@ -19,28 +19,22 @@ type WorkOptions struct {
 }
 
 // Work registers the schedules, and runs the jobs until ctx is done, like Client.Work. options may be nil. A schedule that has
-// ended or exceeds the quota is only reported to OnError, because it is the worker that frees the quota.
+// ended or exceeds the quota is only reported to OnError, because it is the worker that frees the quota. The same applies to the
+// schedules that run after it.
 func (a *App) Work(ctx context.Context, options *WorkOptions) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	given := orZero(options)
 	worker := Worker{Name: a.name, Concurrency: given.Concurrency, OnError: given.OnError, StopTimeout: given.StopTimeout}
 	worker.ExitsAfterStop = given.ExitsAfterStop
-	for _, task := range a.schedules {
-		if given.SkipSync {
-			break
-		}
-		switch _, err := a.register(ctx, task); {
-		case ctx.Err() != nil:
+	if !given.SkipSync {
+		overQuota, err := a.registerOrReport(ctx, worker)
+		if ctx.Err() != nil {
 			return nil
-		case IsCode(err, "quota_exceeded"):
-			worker.reportError(err, nil)
-			go a.registerLater(ctx, task, worker)
-		case hasScheduleEnded(err):
-			worker.reportError(err, nil)
-		case err != nil:
+		} else if err != nil {
 			return err
 		}
+		go a.registerLater(ctx, overQuota, worker)
 	}
 	declared := []string{}
 	for name, execute := range a.executors {
@@ -51,15 +45,49 @@ func (a *App) Work(ctx context.Context, options *WorkOptions) error {
 	return a.client.work(ctx, worker, declared, a.settings, a.execute)
 }
 
-// registerLater retries a schedule until the quota has room.
-func (a *App) registerLater(ctx context.Context, task NewTask, worker Worker) {
-	for delay := time.Second; ctx.Err() == nil; delay = shortest(2*delay, time.Minute) {
-		sleep(ctx, delay)
-		if _, err := a.register(ctx, task); err == nil {
-			return
-		} else if ctx.Err() == nil && !IsCode(err, "quota_exceeded") {
+// registerOrReport registers the schedules, and returns those that must wait for the quota.
+func (a *App) registerOrReport(ctx context.Context, worker Worker) (pending []NewTask, err error) {
+	tasks, err := a.orderedSchedules()
+	if err != nil {
+		return nil, err
+	}
+	overQuota, ended := map[string]bool{}, map[string]bool{}
+	for _, task := range tasks {
+		switch stored, _, err := a.register(ctx, task); {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case IsCode(err, "quota_exceeded") || isRefusedForUpstream(err, task, overQuota):
 			worker.reportError(err, nil)
+			overQuota[task.Key] = true
+			pending = append(pending, task)
+		case hasScheduleEnded(err) || isRefusedForUpstream(err, task, ended):
+			worker.reportError(err, nil)
+			ended[task.Key] = true
+		case err != nil:
+			return nil, err
+		default:
+			ended[task.Key] = stored.FinishedAt != nil
 		}
+	}
+	return pending, nil
+}
+
+// registerLater retries the schedules, in their order, until the quota has room.
+func (a *App) registerLater(ctx context.Context, pending []NewTask, worker Worker) {
+	for delay := time.Second; len(pending) > 0 && ctx.Err() == nil; delay = shortest(2*delay, time.Minute) {
+		sleep(ctx, delay)
+		var remaining []NewTask
+		for at, task := range pending {
+			_, _, err := a.register(ctx, task)
+			if ctx.Err() != nil || IsCode(err, "quota_exceeded") { // The later jobs may run after this one.
+				remaining = append(remaining, pending[at:]...)
+				break
+			} else if err != nil {
+				worker.reportError(err, nil)
+				remaining = append(remaining, task)
+			}
+		}
+		pending = remaining
 	}
 }
 

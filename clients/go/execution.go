@@ -38,6 +38,19 @@ type Execution struct {
 	CancelledBy string `json:"cancelled_by,omitempty"`
 	// "failed" or "missed", if the next run ended the retries of this one.
 	CountsAs string `json:"counts_as,omitempty"`
+	// What the run waits or has waited for. Only for a task with After, and not for a manual run.
+	Upstream []UpstreamRun `json:"upstream,omitempty"`
+	// When the run stopped waiting for Upstream, or nil.
+	ReleasedAt *time.Time `json:"released_at,omitempty"`
+}
+
+// UpstreamRun is the matching run of one key in After. The fields that identify it are zero if there is none, or it is not retained.
+type UpstreamRun struct {
+	Key         string `json:"key"`
+	State       string `json:"state"` // "pending", "succeeded", "failed" or "missed".
+	ExecutionID string `json:"execution_id"`
+	TaskID      string `json:"task_id"`
+	Run         int    `json:"run"`
 }
 
 // Attempt is one request to the target.

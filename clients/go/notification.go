@@ -22,7 +22,11 @@ type Notification struct {
 		Type    string `json:"type"`
 		Message string `json:"message"`
 	} `json:"error"` // It is zero unless the handler has returned an error.
-	Retrying bool    `json:"retrying"` // The run has been failing for an hour, and is still being retried.
+	Upstream struct {
+		Key   string `json:"key"`
+		Cause string `json:"cause"` // "failed", "missed" or "paused".
+	} `json:"upstream"` // It is zero unless an upstream task has blocked the run.
+	Retrying bool    `json:"retrying"` // The run has been failing or blocked for an hour, and has not ended.
 	Reason   string  `json:"reason"`
 	Response Attempt `json:"response"` // It has only the status and the excerpt, and is zero without a response.
 	Text     string  `json:"text"`     // A message that is safe to show in a chat.

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// NewTask is the definition of a task. Schedule and Callback are required. docs/http-api.md explains each field.
+// NewTask is the definition of a task. It needs a Callback, and a Schedule or After. docs/http-api.md explains each field.
 type NewTask struct {
 	// A cron expression, a macro such as "@daily", an interval such as "@every 90s", or a single instant (see At).
-	Schedule    string     `json:"schedule"`
+	Schedule    string     `json:"schedule,omitempty"`
 	Callback    Callback   `json:"callback"`
 	Key         string     `json:"key,omitempty"`
 	Name        string     `json:"name,omitempty"`
@@ -50,6 +50,8 @@ type NewTask struct {
 	SuccessIf *SuccessRule `json:"success_if,omitempty"`
 	// How many jobs of one type and group may run at a time, across all workers: 1 to 1000. Zero sets no limit.
 	GroupConcurrency int `json:"group_concurrency,omitempty"`
+	// The keys of the recurring tasks that each run waits for. Without a Schedule, the task inherits that of the first one.
+	After []string `json:"after,omitempty"`
 }
 
 // At returns the schedule of a task that runs once, at the given instant.
@@ -127,4 +129,6 @@ type Task struct {
 	CreatedAt       time.Time  `json:"created_at"`
 	UpdatedAt       time.Time  `json:"updated_at"`
 	FinishedAt      *time.Time `json:"finished_at"`
+	// Only in the response to a write, if it may have unexpected effects.
+	Warnings []string `json:"warnings,omitempty"`
 }
