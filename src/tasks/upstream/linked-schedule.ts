@@ -1,7 +1,7 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import { createRefusal, type Refusal, type TaskDraft } from '../decide/command.ts';
-import { RESTRICTION_FIELDS } from '../fields/stored-fields.ts';
+import { extractDraftRestrictions } from '../fields/stored-fields.ts';
 import { TASK_FIELD_ENTRIES } from '../fields/task-fields.ts';
 import type { TaskDefinition } from '../task.ts';
 import { INHERITED_SCHEDULE, isInherited } from './upstream.ts';
@@ -24,7 +24,7 @@ export function checkLinkedSchedule({ after }: TaskDraft, schedule: Schedule): R
 /** Returns the schedule that `@after` stands for in a draft. */
 export function readInheritedSchedule(draft: TaskDraft): Result<Schedule, Refusal> {
   if (draft.after == null || draft.inherited === undefined) return NEEDS_AFTER;
-  const restriction = RESTRICTION_FIELDS.find((member) => draft[member] != null);
+  const [restriction] = Object.keys(extractDraftRestrictions(draft) ?? {});
   const [name] = TASK_FIELD_ENTRIES.find(([, { member }]) => member === restriction) ?? [];
   if (name === undefined) return ok(draft.inherited);
   const message = `a task that inherits its schedule also inherits "${name}": remove it, or give the task a schedule`;
