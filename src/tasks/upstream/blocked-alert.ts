@@ -32,7 +32,9 @@ export function findBlockedAlert(
   const isReportedBy = (blocker: TaskSummary | undefined): boolean => {
     if (blocker === undefined || urlOf(blocker) === null) return false;
     const isBlockedItself = blocker.blocked !== undefined && blocker.state === 'scheduled';
-    return isBlockedItself || (blocker.failureTold === true && urlOf(blocker) === urlOf(task));
+    // An update of the blocker, as during its repair, turns `failureTold` into `recoveryOwed`.
+    const hasAlerted = (blocker.failureTold ?? blocker.recoveryOwed) === true;
+    return isBlockedItself || (hasAlerted && urlOf(blocker) === urlOf(task));
   };
 
   // A run whose upstream task is missing fails, which alerts by itself.

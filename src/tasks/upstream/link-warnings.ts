@@ -1,6 +1,7 @@
 import { DAY_MS, HOUR_MS } from '../../lib/base/time-units.ts';
 import { serializeDuration } from '../../lib/text/duration.ts';
 import type { Schedule } from '../../schedule/types.ts';
+import { getScheduleTimeZone } from '../decide/decide.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import { nextNominalMs } from './match.ts';
@@ -56,6 +57,12 @@ function findShortGapMs(
   const isMoreFrequent = periodMs < SAME_PERIOD_RATIO * (nextNominalMs(task, atMs, planner) - atMs);
   const gapMs = upstreamMs - atMs;
   return !isMoreFrequent && gapMs <= Math.min(SHORTLY_AFTER_MS, periodMs / 4) ? gapMs : null;
+}
+
+/** Warns that a task with an inherited schedule does not get the time zone that it asks for. */
+export function findTimeZoneWarning({ definition: { key, schedule } }: TaskSummary, timezone: string): string | null {
+  if (getScheduleTimeZone(schedule) === timezone) return null;
+  return `"timezone" has no effect, because the task inherits the schedule of ${JSON.stringify(key)} with its time zone`;
 }
 
 /** What has happened to an upstream task. After `loss`, no recurring task has its key. */

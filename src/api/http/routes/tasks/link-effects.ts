@@ -5,6 +5,7 @@ import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import {
   describeRemovedLinks,
   findDependentsWarning,
+  findTimeZoneWarning,
   findUpstreamWarning,
   type UpstreamAction,
 } from '../../../../tasks/upstream/link-warnings.ts';
@@ -15,20 +16,24 @@ import type { ApiContext } from '../../route.ts';
 /** A task as a write has left it. `schedule` is null if it is inherited. */
 interface WrittenTask extends Pick<TaskDraft, 'namespace' | 'key' | 'after'> {
   readonly schedule: Schedule | null;
+  /** The time zone in the request, or else the node's. */
+  readonly timezone?: string | undefined;
 }
 
 /** `before` is the task before the write, if it existed. */
 export async function findLinkWarnings(
-  { namespace, key, after, schedule }: WrittenTask,
+  { namespace, key, after, schedule, timezone }: WrittenTask,
   before: TaskSummary | undefined,
   context: ApiContext,
 ): Promise<readonly string[]> {
-  const { node, clock } = context;
+  const { node, clock, defaults } = context;
   const warnings = await Promise.all(
-    (after ?? []).map(async (upstreamKey) => {
+    (after ?? []).map(async (upstreamKey, at) => {
       const read = await node.read('taskSummary', { key: upstreamKey, ...(namespace !== undefined && { namespace }) });
       if (!read.ok || read.value === undefined) return null;
-      return findUpstreamWarning(read.value, schedule, { nowMs: clock.nowMs(), planner: node.planner });
+      const warning = findUpstreamWarning(read.value, schedule, { nowMs: clock.nowMs(), planner: node.planner });
+      const isZoneIgnored = schedule === null && at === 0 && timezone !== undefined && timezone !== defaults.timezone;
+      return warning ?? (isZoneIgnored ? findTimeZoneWarning(read.value, timezone) : null);
     }),
   );
   if (before?.finishedAtMs === null) {

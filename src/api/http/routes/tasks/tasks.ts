@@ -182,7 +182,7 @@ const createTask = defineRoute({
     const response = created
       ? toTaskResponse(toNewTaskView(task), 201, { location })
       : await buildTaskResponse(node, task, 201, { location, 'idempotent-replayed': 'true' });
-    return addWriteEffects(response, context, task);
+    return addWriteEffects(response, context, task, undefined, draft.value.timezone);
   },
 });
 
@@ -244,7 +244,7 @@ export const putTaskRoute = defineRoute({
       location: `${basePath}/v1/tasks/${task.taskId}`,
       'xcron-result': result,
     });
-    return addWriteEffects(response, context, task, result === 'changed' ? before : undefined);
+    return addWriteEffects(response, context, task, result === 'changed' ? before : undefined, draft.value.timezone);
   },
 });
 
@@ -292,9 +292,9 @@ export const updateTaskRoute = defineRoute({
       if (preconditionError !== null) return refusalToApiError(preconditionError);
       const traced = { ...changes.value, ...parseTraceHeaders(request.headers) };
       const outcome = await node.submit({ type: 'UpdateTask', taskId, version, changes: traced }, requestContext);
-      if (outcome.outcome === 'committed')
-        return addWriteEffects(await buildTaskResponse(node, outcome.task), context, outcome.task, task);
-      return toConflictOrError(outcome);
+      if (outcome.outcome !== 'committed') return toConflictOrError(outcome);
+      const response = await buildTaskResponse(node, outcome.task);
+      return addWriteEffects(response, context, outcome.task, task, changes.value.timezone);
     });
   },
 });

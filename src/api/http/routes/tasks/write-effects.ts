@@ -25,19 +25,23 @@ import { findDependentsWarnings, findLinkWarnings } from './link-effects.ts';
 type DroppedRunJson = BodyOf<typeof droppedRunsSchema.properties.items.items>;
 export type WriteEffects = Pick<BodyOf<typeof taskSchema>, keyof typeof writeEffectFields>;
 
-/** Adds the effects of a write to the response for the task. `before` is the task before the write, if it existed. */
+/**
+ * Adds the effects of a write to the response for the task. `before` is the task before the write, if it existed, and
+ * `timezone` is the one that the write has asked for.
+ */
 export async function addWriteEffects(
   response: ApiResponse<TaskJson>,
   context: ApiContext,
   after: Task,
   before?: TaskSummary,
+  timezone?: string,
 ): Promise<ApiResponse<TaskJson>> {
   const { definition } = after;
   const schedule = isInherited(definition.schedule) ? null : definition.schedule;
   const hasLinks = (definition.after ?? before) !== undefined;
   const warnings = [
     ...listOwnWarnings(definition, context),
-    ...(hasLinks ? await findLinkWarnings({ ...definition, schedule }, before, context) : []),
+    ...(hasLinks ? await findLinkWarnings({ ...definition, schedule, timezone }, before, context) : []),
   ];
   const effects = { ...toWarningsField(warnings), ...findRunsDroppedByEdit(before, after, context) };
   return { ...response, body: appendMembers(taskSchema, response.body, effects) };
