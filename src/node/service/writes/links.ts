@@ -3,7 +3,7 @@
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import type { Projection } from '../../../store/state/projection.ts';
 import { createOutOfScopeKeyRefusal, isInScope } from '../../../tasks/access/access-scope.ts';
-import type { Command, Refusal } from '../../../tasks/decide/command.ts';
+import type { Command, Refusal, UpdateTask } from '../../../tasks/decide/command.ts';
 import { type DecisionContext, definitionToDraft } from '../../../tasks/decide/decide.ts';
 import { planPut } from '../../../tasks/decide/put.ts';
 import { ANCESTORS_MAX } from '../../../tasks/limits.ts';
@@ -14,7 +14,7 @@ import type { Task } from '../../../tasks/task.ts';
 import { type Ancestors, checkGraphLimits, checkLinks, type LinkedDraft } from '../../../tasks/upstream/check-links.ts';
 import { decideInheritSchedule } from '../../../tasks/upstream/inherit-schedule.ts';
 import type { LinkGraph } from '../../../tasks/upstream/link-graph.ts';
-import { INHERITED_SCHEDULE, isInherited } from '../../../tasks/upstream/upstream.ts';
+import { INHERITED_SCHEDULE, isInherited, toInheritedSchedule } from '../../../tasks/upstream/upstream.ts';
 import { findKeyOwner } from '../../replication/task-by-key.ts';
 import { INHERITED_UPDATES_CHARS_MAX, INHERITED_UPDATES_MAX } from '../limits.ts';
 import type { Leader } from './write.ts';
@@ -56,6 +56,22 @@ export async function resolveLinks<C extends Command>(
   const current = stored?.definition.schedule;
   if (current !== undefined && isInherited(current) && isSameSchedule(current, inherited)) return ok(command);
   return ok({ ...command, changes: { ...command.changes, schedule: INHERITED_SCHEDULE, inherited } });
+}
+
+export const setsInheritedSchedule = (command: Command): command is UpdateTask =>
+  command.type === 'UpdateTask' && command.changes.inherited !== undefined;
+
+/**
+ * Reads the schedule to inherit again, after `task` was read. A change of the source may have updated the task since
+ * `resolveLinks`, and this update must not put the old schedule back (U7).
+ */
+export async function refreshInherited(projection: Projection, command: UpdateTask, task: Task): Promise<UpdateTask> {
+  const { namespace, after } = task.definition;
+  const firstKey = (command.changes.after ?? after)?.[0];
+  const owner = firstKey === undefined ? null : await findKeyOwner(projection, toNamespacedKey(namespace, firstKey));
+  const source = owner?.task;
+  if (source?.finishedAtMs !== null || source.definition.schedule.kind === 'once') return command;
+  return { ...command, changes: { ...command.changes, inherited: toInheritedSchedule(source.definition.schedule) } };
 }
 
 /** Reads the task that an update names, or that has the key of a draft. */
