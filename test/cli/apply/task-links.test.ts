@@ -51,11 +51,10 @@ test('apply names the tasks of a cycle, and sends nothing', async (t) => {
   assert.match((await apply([task('a', { after: ['a'] })])).err, /cycle: a runs after a\n/);
 });
 
-test('equal keys in two namespaces form no cycle', async (t) => {
+test('a task of another namespace does not hide a cycle', async (t) => {
   const { apply } = await startNode(t);
-  const reversed = [task('dump', { after: ['upload'] }), task('upload', { schedule: '@daily' })];
-  const { code, err } = await apply([UPLOAD, DUMP, ...reversed.map((one) => ({ ...one, namespace: 'shop' }))]);
-  assert.equal(code, 0, err);
+  const { err } = await apply([UPLOAD, task('dump', { after: ['upload'] }), { ...DUMP, namespace: 'shop' }]);
+  assert.match(err, /the links form a cycle: \w+ runs after \w+ runs after \w+\n/);
 });
 
 test('apply warns of an upstream task that the same file creates', async (t) => {
