@@ -11,6 +11,7 @@ export type Harness =
   | 'polling'
   | 'backlogs'
   | 'downtime'
+  | 'links'
   | 'edits'
   | 'owners'
   | 'scheduler'

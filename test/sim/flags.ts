@@ -21,6 +21,8 @@ export interface SimFlags {
   readonly backlogs: boolean;
   /** Simulate outages of production nodes, and check the history's account of them. */
   readonly downtime: boolean;
+  /** Simulate production nodes with tasks that have `after`. */
+  readonly links: boolean;
   /** Simulate clients that manage tasks, and compare the callbacks with a model of all policies. */
   readonly owners: boolean;
   /** Simulate weeks of schedule edits and calendar uploads, and account for every occurrence. */
@@ -42,6 +44,7 @@ export const USAGE = `npm run sim -- [flags]
   --polling        run production nodes with polling workers that crash, hang and lose responses
   --backlogs       stall production nodes and change their leader under backlogs of every policy
   --downtime       every kind of outage once, whatever --steps says; checks its length and causes in the history
+  --links          tasks with "after" under edits, failures and crashes, whatever --steps says
   --owners         many owners on a cluster, who pause, change and skip; judged by a model of all policies
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
   --requests       HTTP clients whose requests are repeated and delayed; each must take effect once
@@ -84,6 +87,7 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     polling: given.has('--polling'),
     backlogs: given.has('--backlogs'),
     downtime: given.has('--downtime'),
+    links: given.has('--links'),
     owners: given.has('--owners'),
     edits: given.has('--edits'),
     requests: given.has('--requests'),
@@ -98,6 +102,7 @@ const SWITCHES = [
   '--polling',
   '--backlogs',
   '--downtime',
+  '--links',
   '--owners',
   '--edits',
   '--requests',

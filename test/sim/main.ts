@@ -37,11 +37,13 @@ const TITLES: Record<Scenario, string> = {
   polling: 'production nodes with polling workers',
   backlogs: 'production nodes with backlogs',
   downtime: 'production nodes with outages',
+  links: 'production nodes with tasks that run after others',
 };
 
-function selectScenario({ nodes, polling, backlogs, downtime, mixedTimeouts }: SimFlags): Scenario {
+function selectScenario({ nodes, polling, backlogs, downtime, links, mixedTimeouts }: SimFlags): Scenario {
   if (backlogs) return 'backlogs';
   if (downtime) return 'downtime';
+  if (links) return 'links';
   if (polling) return 'polling';
   if (mixedTimeouts) return 'mixed-timeouts';
   return nodes ? 'nodes' : 'raft';

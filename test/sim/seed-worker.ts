@@ -1,5 +1,6 @@
 import { parentPort } from 'node:worker_threads';
 import { simulateDowntime } from './nodes/downtime/simulate-downtime.ts';
+import { simulateLinks } from './nodes/links/simulate-links.ts';
 import { simulateBacklogs } from './nodes/simulate-backlogs.ts';
 import { simulateNodes } from './nodes/simulate-nodes.ts';
 import { simulatePolling } from './nodes/simulate-polling.ts';
@@ -13,6 +14,7 @@ const SCENARIOS = {
   polling: simulatePolling,
   backlogs: simulateBacklogs,
   downtime: simulateDowntime,
+  links: simulateLinks,
   'mixed-timeouts': (options: SimulationOptions) => simulateNodes(options, { mixedTimeouts: true }),
 };
 export type Scenario = keyof typeof SCENARIOS;

@@ -3,6 +3,7 @@ import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts
 import type {
   ClockCorrection,
   ExecutionClaimed,
+  ExecutionOpened,
   TaskEvent,
   TaskReplanned,
   TaskUpdated,
@@ -88,8 +89,8 @@ export class DueTimeChecker {
   /** Runs that a client has stopped. */
   readonly #stopped = new Set<string>();
   readonly #open = new Map<string, OpenExecution>();
-  /** The attempt counts of permanently failed runs, which may be retried manually. */
-  readonly #failed = new Map<string, number>();
+  /** The permanently failed runs, which may be retried manually. */
+  readonly #failed = new Map<string, Pick<OpenExecution, 'executionId' | 'attempt'>>();
   readonly #exemptions: ExemptionCounter;
 
   constructor(exemptions: ExemptionCounter) {
@@ -172,6 +173,7 @@ export class DueTimeChecker {
         return;
       }
       case 'ExecutionClaimed':
+      case 'ExecutionOpened':
         this.#onClaimed(event, atMs, latestMs);
         return;
       case 'ExecutionRequested':
@@ -184,17 +186,25 @@ export class DueTimeChecker {
           backfillAtMs: event.backfill?.scheduledAtMs,
         });
         return;
-      case 'ExecutionRevived':
+      case 'ExecutionRevived': {
+        const waiting = this.#open.get(keyOf(event));
+        if (waiting !== undefined) {
+          waiting.waitsUntilMs = atMs;
+          return;
+        }
         this.#open.set(keyOf(event), {
           taskId: event.taskId,
           executionId: '',
+          attempt: 0,
+          ...this.#failed.get(keyOf(event)),
+          hasFailed: true,
           isPreclaimed: false,
           scheduledAtMs: 0,
           sinceMs: atMs,
-          attempt: this.#failed.get(keyOf(event)) ?? 0,
           waitsUntilMs: atMs,
         });
         return;
+      }
       case 'AttemptClaimed': {
         const execution = this.#open.get(keyOf(event));
         assertRule(
@@ -253,10 +263,12 @@ export class DueTimeChecker {
           this.#open.delete(keyOf({ taskId: event.taskId, run }));
         }
         return;
-      case 'ExecutionFailed':
-        this.#failed.set(keyOf(event), event.attempt);
+      case 'ExecutionFailed': {
+        const { executionId = '' } = this.#open.get(keyOf(event)) ?? {};
+        this.#failed.set(keyOf(event), { executionId, attempt: event.attempt });
         this.#open.delete(keyOf(event));
         return;
+      }
       case 'ExecutionSucceeded':
       case 'ExecutionDoubted':
         this.#open.delete(keyOf(event));
@@ -393,7 +405,7 @@ export class DueTimeChecker {
     return nextMs;
   }
 
-  #onClaimed(event: ExecutionClaimed, atMs: number, latestMs: number): void {
+  #onClaimed(event: ExecutionClaimed | ExecutionOpened, atMs: number, latestMs: number): void {
     const { taskId, scheduledAtMs, nextAtMs } = event;
     assertRule(
       scheduledAtMs <= latestMs,
@@ -424,7 +436,14 @@ export class DueTimeChecker {
     );
     task.nextAtMs = nextAtMs;
     task.skippedThroughMs = null;
-    this.#startExecution(taskId, event.run, event.executionId, atMs, 1, scheduledAtMs);
+    this.#startExecution(
+      taskId,
+      event.run,
+      event.executionId,
+      atMs,
+      event.type === 'ExecutionOpened' ? 0 : 1,
+      scheduledAtMs,
+    );
   }
 
   /** Runs that became due during the pause must not be sent later, even if they were preclaimed before it started. */

@@ -17,6 +17,8 @@ export class SimulatedTarget {
   readonly #queueChance: number;
   /** True once the faults have ended. From then on, the target responds quickly and successfully. */
   isHealthy = false;
+  /** Fixes the response of a URL, even while the target is healthy. With null, the response is drawn. */
+  responseKindOf: (url: string) => ResponseKind | null = () => null;
 
   constructor(random: Random, onArrival: ArrivalListener) {
     this.#random = random;
@@ -75,7 +77,7 @@ export class SimulatedTarget {
             return;
           }
           const startedAtMs = nowMs();
-          const { outcome, afterMs, reached } = this.#drawResponse();
+          const { outcome, afterMs, reached } = this.#drawResponse(request.url);
           if (reached !== null) this.#onArrival(of.nodeId, of.incarnation, request, reached.status);
           later(afterMs, () => end(outcome({ startedAtMs, endedAtMs: nowMs() })));
         });
@@ -89,7 +91,7 @@ export class SimulatedTarget {
           const receiver = parseReceiverName(url);
           if (isClosed || (receiver !== null && workers.slotsOf(receiver) === 0)) finish(false);
           // The target refuses a probe with the same probability as a request.
-          else finish(this.#drawResponse().reached !== null);
+          else finish(this.#drawResponse(url).reached !== null);
         });
       },
       withhold(key) {
@@ -113,9 +115,9 @@ export class SimulatedTarget {
     };
   }
 
-  #drawResponse(): SimulatedResponse {
+  #drawResponse(url: string): SimulatedResponse {
     const soonMs = this.#random.next() * RESPONSE_MS_MAX;
-    const kind = this.isHealthy ? 'good' : this.#random.pick(RESPONSE_KINDS);
+    const kind = this.responseKindOf(url) ?? (this.isHealthy ? 'good' : this.#random.pick(RESPONSE_KINDS));
     switch (kind) {
       case 'good':
         return respondWith(200, soonMs);
@@ -150,6 +152,7 @@ const LATE_MS_MAX = 4_000;
 /** Shorter than the real timeout, so that a run also covers what happens afterwards. */
 const TIMEOUT_MS = 8_000;
 const RESPONSE_KINDS = ['good', 'good', 'good', 'good', 'good', 'good', 'bad', 'late', 'refused', 'never'] as const;
+export type ResponseKind = (typeof RESPONSE_KINDS)[number];
 
 const respondWith = (status: number, afterMs: number): SimulatedResponse => ({
   outcome: (times) => ({ kind: 'response', status, retryAfterMs: null, excerpt: null, ...times }),

@@ -1,0 +1,154 @@
+import type { RunStalled, TaskEvent, UpstreamChecked } from '../../../../src/tasks/evolve/event.ts';
+import type { TaskId } from '../../../../src/tasks/task.ts';
+import { assertRule } from '../../checks/rule.ts';
+import type { NodeWorld } from '../node-world.ts';
+import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import { findStanding, isBad } from './matching.ts';
+import { CONCURRENT_MS, formatTask, formatTime, listGatedRuns, type ModelTask, type TaskModel } from './task-model.ts';
+
+const HOUR_MS = 3_600_000;
+/** The alert of a stalled run has a margin beyond the hour. */
+const ALERT_DELAY_MS_MAX = 60_000;
+
+interface Block {
+  /** No leader can have counted the hour from an earlier time. */
+  readonly earliestMs: number;
+  /** The hour counts from this time at the latest. Null if a client may have ended the block since. */
+  latestMs: number | null;
+}
+
+const urlOf = ({ definition }: ModelTask): string | null => definition.onFailure?.url ?? null;
+
+/** Checks that a task that has been blocked for an hour alerts once, unless its blocker reports the incident (U8). */
+export class AlertChecker implements InvariantChecker {
+  readonly counts = { blockedAlerts: 0, silentBlocks: 0 };
+  readonly #world: NodeWorld;
+  readonly #model: TaskModel;
+  readonly #blocks = new Map<ModelTask, Block>();
+  /** The tasks that have alerted since their last success or update. */
+  readonly #alerted = new Set<ModelTask>();
+  readonly #alertedAtMs = new Map<ModelTask, number>();
+  /** An update and a resume restart the hour. */
+  readonly #changedAtMs = new Map<ModelTask, number>();
+  /** The notifications that have not been delivered, with the task that each is about. */
+  readonly #undelivered = new Map<TaskId, ModelTask>();
+
+  constructor(world: NodeWorld, model: TaskModel) {
+    this.#world = world;
+    this.#model = model;
+  }
+
+  beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
+    if (event.type === 'ExecutionSucceeded') this.#undelivered.delete(event.taskId);
+    const task = this.#model.taskOf(event);
+    if (task === undefined) return;
+    if (event.type === 'UpstreamChecked') this.#onChecked(task, event, decision.atMs);
+    if (event.type === 'RunStalled' && event.upstream !== undefined) this.#checkAlert(task, event, decision);
+    if (event.type === 'ExecutionFailed' && event.error === 'upstream_missing')
+      assertRule(
+        event.isTold === true || urlOf(task) === null || this.#isTold(task) || this.#alertedAtMs.has(task),
+        'No Chain Stops Silently',
+        () => `${formatTask(task)} has lost an upstream task, and does not alert`,
+      );
+    if ('isTold' in event && event.isTold === true) {
+      this.#alerted.add(task);
+      this.#alertedAtMs.set(task, this.#world.nowMs);
+    }
+    if (event.type === 'ExecutionSucceeded' || event.type === 'TaskUpdated') this.#alerted.delete(task);
+    if (event.type === 'TaskUpdated' || event.type === 'TaskResumed') this.#changedAtMs.set(task, decision.atMs);
+    const block = this.#blocks.get(task);
+    if (block !== undefined && mayEndBlock(task, event)) block.latestMs = null;
+  }
+
+  afterDecision(): void {}
+
+  #onChecked(task: ModelTask, { run, upstream }: UpstreamChecked, atMs: number): void {
+    if (task.runs.get(run)?.trigger !== 'schedule') return;
+    if (upstream.every(({ state }) => state === 'succeeded')) this.#blocks.delete(task);
+    else if (upstream.some((one) => isBad(one) || one.isPaused)) this.#markBlocked(task, atMs);
+  }
+
+  #markBlocked(task: ModelTask, atMs: number): Block {
+    const block = this.#blocks.get(task) ?? { earliestMs: atMs, latestMs: null };
+    block.latestMs ??= atMs;
+    this.#blocks.set(task, block);
+    return block;
+  }
+
+  #checkAlert(task: ModelTask, { upstream }: RunStalled, { events, atMs }: AppliedDecision): void {
+    this.counts.blockedAlerts += 1;
+    const check = (isValid: boolean, problem: string): void =>
+      assertRule(isValid, 'No Chain Stops Silently', () => `${formatTask(task)} alerts ${problem}`);
+    check(!this.#alerted.has(task), 'twice without a success');
+    const { earliestMs = atMs } = this.#blocks.get(task) ?? {};
+    check(atMs - earliestMs >= HOUR_MS - CONCURRENT_MS, `although it is blocked only since ${formatTime(earliestMs)}`);
+    const blocker = this.#model.holderOf(upstream?.key);
+    const hasBlockerAlerted =
+      blocker !== undefined &&
+      this.#alerted.has(blocker) &&
+      (this.#alertedAtMs.get(blocker) ?? 0) < atMs - CONCURRENT_MS;
+    check(!hasBlockerAlerted || urlOf(blocker) !== urlOf(task), `to the URL that ${upstream?.key} has alerted`);
+    const isBlockerBlocked =
+      blocker?.state === 'scheduled' && (this.#blocks.get(blocker)?.latestMs ?? atMs) < atMs - CONCURRENT_MS;
+    check(!isBlockerBlocked || urlOf(blocker) === null, `although ${upstream?.key} is itself blocked`);
+
+    const notification = events.find((event) => event.type === 'TaskCreated');
+    const { url, body } = notification?.definition.callback ?? {};
+    const sent = JSON.parse(body ?? '{}');
+    const hasCause = task.definition.after?.includes(sent.upstream?.key) === true && sent.upstream.cause !== undefined;
+    check(url === urlOf(task) && sent.type === 'execution.failed' && hasCause, `${url} with ${body}`);
+    if (notification !== undefined) this.#undelivered.set(notification.taskId, task);
+  }
+
+  /** A task that is created again takes over the alert of its key, which only the state shows. */
+  #isTold({ taskId }: ModelTask): boolean {
+    return this.#world.committed.task(taskId)?.failureTold === true;
+  }
+
+  listObligations(): readonly Obligation[] {
+    const unsent = [...this.#undelivered.values()].map((task) => `the alert of ${formatTask(task)} is not delivered`);
+    const owed = this.#model.live.flatMap((task) => this.#findOwedAlert(task) ?? []);
+    return [...unsent, ...owed].map((text) => ({
+      rule: 'No Chain Stops Silently',
+      text,
+      needsTarget: unsent.includes(text),
+    }));
+  }
+
+  #findOwedAlert(task: ModelTask): string | null {
+    const { nowMs } = this.#world;
+    const runs = task.state === 'scheduled' ? listGatedRuns(task).filter(({ trigger }) => trigger === 'schedule') : [];
+    const keys = (task.definition.after ?? []).filter((key) =>
+      runs.some((run) => ['blocked', 'held'].includes(findStanding(this.#model, { task, run }, key, nowMs))),
+    );
+    if (keys.length === 0) return null;
+    const latestMs = this.#blocks.get(task)?.latestMs ?? null;
+    if (latestMs === null) return `${formatTask(task)} is blocked by ${keys}, and its hour does not start`;
+    const sinceMs = Math.max(latestMs, this.#changedAtMs.get(task) ?? 0);
+    if (nowMs < sinceMs + HOUR_MS + ALERT_DELAY_MS_MAX || urlOf(task) === null || this.#isTold(task)) return null;
+    const key = keys.find((one) => !this.#isReportedBy(this.#model.holderOf(one), task));
+    if (key === undefined) this.counts.silentBlocks += 1;
+    return key === undefined
+      ? null
+      : `${formatTask(task)} is blocked by ${key} since ${formatTime(sinceMs)}, and does not alert`;
+  }
+
+  #isReportedBy(blocker: ModelTask | undefined, task: ModelTask): boolean {
+    if (blocker === undefined || urlOf(blocker) === null) return false;
+    const isBlocked =
+      blocker.state === 'scheduled' && blocker.definition.after !== undefined && this.#blocks.has(blocker);
+    // The blocker's alert stands until it succeeds, even if it is updated.
+    const hasAlerted = this.#isTold(blocker) || this.#world.committed.task(blocker.taskId)?.recoveryOwed === true;
+    return isBlocked || (hasAlerted && urlOf(blocker) === urlOf(task));
+  }
+}
+
+/** An operator deals with a block by forcing or stopping a waiting run, or by changing the links. */
+function mayEndBlock(task: ModelTask, event: TaskEvent): boolean {
+  const isGated = (run: number): boolean => task.runs.get(run)?.state === 'gated';
+  if (event.type === 'ExecutionRevived') return isGated(event.run);
+  if (event.type === 'ExecutionsWithdrawn') return event.isStopped === true && event.runs.some(isGated);
+  const isKept = (key: string): boolean =>
+    event.type === 'TaskUpdated' && event.definition.after?.includes(key) === true;
+  return event.type === 'TaskUpdated' && task.definition.after?.every(isKept) === false;
+}

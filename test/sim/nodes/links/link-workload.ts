@@ -1,0 +1,202 @@
+import { schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
+import type { Random } from '../../../../src/sim/random.ts';
+import type { Command, PutTask, TaskChanges } from '../../../../src/tasks/decide/command.ts';
+import { findLastReplanMs, scanBackfillDueTimes } from '../../../../src/tasks/occurrences/backfill.ts';
+import type { NodeWorld } from '../node-world.ts';
+import { buildCreateTask } from '../random-actor.ts';
+import type { ResponseKind } from '../simulated-target.ts';
+import { inheritsSchedule, isOpen, listRuns, type ModelTask, type TaskModel } from './task-model.ts';
+
+/** Simulates users who link tasks, edit and repair them, and the targets of these tasks. */
+
+const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];
+const MISFIRES = ['skip', 'latest', 'all'] as const;
+const OVERLAPS = ['allow', 'allow', 'skip', 'queue', 'replace'] as const;
+const ALERT_URLS = [
+  'http://alerts-1.test/',
+  'http://alerts-1.test/',
+  'http://alerts-2.test/',
+  'http://alerts-3.test/',
+  null,
+];
+/** With null, each response is drawn at random. */
+const BEHAVIOURS: readonly (ResponseKind | null)[] = ['good', 'good', 'good', 'bad', 'late', null];
+const BACKFILL_RUNS_MAX = 4;
+
+const ACTIONS = [
+  ...['put', 'put', 'link', 'link', 'unlink', 'cycle', 'rename', 'cancel'],
+  ...['reschedule', 'reschedule', 'race', 'policies', 'pause', 'resume', 'resume'],
+  ...['run', 'run', 'retry', 'retry', 'retry all', 'stop', 'skip', 'backfill', 'target', 'target'],
+] as const;
+type Action = (typeof ACTIONS)[number];
+
+export class LinkWorkload {
+  readonly counts = { commands: 0, refusals: 0, refusedCycles: 0 };
+  readonly #world: NodeWorld;
+  readonly #model: TaskModel;
+  readonly #random: Random;
+  readonly #schedules: readonly string[];
+  /** Each run has only some of the actions, so that the rarer ones are not always hidden by the others. */
+  readonly #actions: readonly Action[];
+  readonly #behaviours = new Map<string, ResponseKind | null>();
+
+  constructor(world: NodeWorld, model: TaskModel, random: Random, schedules: readonly string[]) {
+    this.#world = world;
+    this.#model = model;
+    this.#random = random;
+    this.#schedules = schedules;
+    this.#actions = ACTIONS.filter((action) => action === 'resume' || random.chance(0.5));
+    world.target.responseKindOf = (url) => (this.#behaviours.has(url) ? (this.#behaviours.get(url) ?? null) : 'good');
+  }
+
+  /** Creates the first free key, after some of the existing tasks. Returns false if no key is free. */
+  createNext(): boolean {
+    const key = KEYS.find((one) => this.#model.holderOf(one) === undefined);
+    if (key !== undefined)
+      this.#submit('put', this.#buildPut(key, this.#model.live.length > 0 && this.#random.chance(0.9)));
+    return key !== undefined;
+  }
+
+  /** Makes a task fail, or pauses it, until a user happens to repair it. */
+  breakChain(): void {
+    const named = this.#model.live.flatMap(({ definition }) => definition.after ?? []);
+    const task = named.length === 0 ? undefined : this.#model.holderOf(this.#random.pick(named));
+    if (task === undefined) return;
+    if (this.#random.chance(0.5)) this.#behaviours.set(task.definition.callback.url, 'bad');
+    else this.#submit('pause', { type: 'PauseTask', taskId: task.taskId, version: null });
+  }
+
+  act(): void {
+    const random = this.#random;
+    const { live } = this.#model;
+    if (live.length === 0 || (live.length < KEYS.length && random.chance(0.4))) this.createNext();
+    else {
+      const action = random.pick(this.#actions);
+      for (const command of this.#buildCommands(action, random.pick(live))) this.#submit(action, command);
+    }
+  }
+
+  /** Several commands are concurrent. */
+  #buildCommands(action: Action, task: ModelTask): readonly Command[] {
+    const random = this.#random;
+    const target = { taskId: task.taskId, version: null };
+    const { key = 'a', after = [], callback } = task.definition;
+    const other = random.pick(this.#model.live);
+    const pickRun = (runs: readonly { readonly run: number }[]) => (runs.length === 0 ? [] : [random.pick(runs).run]);
+    switch (action) {
+      case 'put':
+        return [this.#buildPut(random.pick(KEYS), random.chance(0.7))];
+      case 'link':
+        return [update(task, { after: this.#drawAfter(), ...(random.chance(0.5) && { schedule: '@after' }) })];
+      case 'unlink':
+        return [update(task, { after: null, ...(inheritsSchedule(task) && { schedule: this.#drawSchedule() }) })];
+      case 'cycle':
+        return [update(task, { after: [other.definition.key ?? key] }), update(other, { after: [key] })];
+      case 'rename':
+        return [update(task, { key: random.pick(KEYS) })];
+      case 'cancel':
+        return [{ type: 'CancelTask', ...target }];
+      case 'reschedule':
+        return [update(this.#findRoot(task), { schedule: this.#drawSchedule() })];
+      case 'race': {
+        const put = this.#buildPut(key, false);
+        const inheriting = { ...put, draft: { ...put.draft, after, schedule: '@after' } };
+        return after.length === 0 ? [] : [update(this.#findRoot(task), { schedule: this.#drawSchedule() }), inheriting];
+      }
+      case 'policies':
+        return [update(task, { overlap: random.pick(OVERLAPS), misfire: random.pick(MISFIRES) })];
+      case 'pause':
+        return [{ type: 'PauseTask', ...target }];
+      case 'resume': {
+        const { taskId } = this.#model.live.find(({ state }) => state === 'paused') ?? task;
+        return [{ type: 'ResumeTask', taskId, version: null }];
+      }
+      case 'run':
+        return [{ type: 'RunTask', ...target, ...(random.chance(0.3) && { own: { body: '1' } }) }];
+      case 'retry': {
+        const runs = listRuns(task).filter(({ state }) => state === 'failed' || state === 'gated');
+        return pickRun(runs.slice(-2)).map((run) => ({ type: 'RetryRun', ...target, run }));
+      }
+      case 'retry all':
+        return [{ type: 'RetryWaiting', ...target }];
+      case 'stop':
+        return pickRun(listRuns(task).filter(isOpen)).map((run) => ({ type: 'CancelRun', ...target, run }));
+      case 'skip':
+        return inheritsSchedule(task) ? [] : [{ type: 'SkipRun', ...target, dueAtMs: task.nextAtMs ?? 0 }];
+      case 'backfill':
+        return [this.#findRoot(task), task].flatMap((one) => (random.chance(0.7) ? this.#buildBackfill(one) : []));
+      case 'target':
+        this.#behaviours.set(callback.url, random.pick(BEHAVIOURS));
+        return [];
+    }
+  }
+
+  /** Returns the task whose schedule this one inherits, directly or not. */
+  #findRoot(task: ModelTask): ModelTask {
+    const source = inheritsSchedule(task) ? this.#model.holderOf(task.definition.after?.[0]) : undefined;
+    return source === undefined ? task : this.#findRoot(source);
+  }
+
+  #drawSchedule(): string {
+    return this.#random.pick(this.#schedules);
+  }
+
+  /** The keys may be missing or form a cycle, and the leader must then refuse them. */
+  #drawAfter(): readonly string[] {
+    const live = this.#model.live.flatMap(({ definition }) => definition.key ?? []);
+    const draw = (): string => this.#random.pick(this.#random.chance(0.95) ? live : KEYS);
+    return [...new Set(Array.from({ length: this.#random.pick([1, 1, 2, 3]) }, draw))];
+  }
+
+  #buildPut(key: string, isLinked: boolean): PutTask {
+    const random = this.#random;
+    const alertUrl = random.pick(ALERT_URLS);
+    const { draft } = buildCreateTask(key, isLinked && random.chance(0.65) ? '@after' : this.#drawSchedule(), {
+      callback: { url: `http://target-${key}.test/`, method: 'POST', headers: {}, body: '0' },
+      retry: { attempts: random.pick([1, 2]), backoffMs: 300, backoffMaxMs: 1_000 },
+      misfire: random.pick(MISFIRES),
+      overlap: random.pick(OVERLAPS),
+      ...(isLinked && { after: this.#drawAfter() }),
+      ...(alertUrl !== null && { onFailure: { url: alertUrl } }),
+    });
+    return { type: 'PutTask', draft: { ...draft, key }, version: null };
+  }
+
+  #buildBackfill({ taskId, runs }: ModelTask): readonly Command[] {
+    const { committed, nowMs } = this.#world;
+    const task = committed.task(taskId);
+    if (task === undefined) return [];
+    const newest = [...runs.keys()].reverse().flatMap((run) => committed.execution(taskId, run) ?? []);
+    const fromMs = newest[BACKFILL_RUNS_MAX]?.scheduledAtMs ?? task.createdAtMs;
+    const context = { nowMs, planner: schedulePlanner, limit: BACKFILL_RUNS_MAX };
+    const { spans, count } = scanBackfillDueTimes(task, newest, { fromMs, toMs: nowMs, again: true }, context);
+    const scanned = { spans, replannedAtMs: findLastReplanMs(task), scannedVersion: task.version };
+    return count === 0
+      ? []
+      : [{ type: 'BackfillTask', taskId, version: null, sinceMs: fromMs, ...scanned, again: true }];
+  }
+
+  #submit(action: Action, command: Command): void {
+    const running = this.#world.hosts.filter(({ process, isPaused }) => process !== null && !isPaused);
+    if (running.length === 0) return;
+    const host = this.#random.pick(running);
+    this.counts.commands += 1;
+    // The checkers tell a forced run and the conflicts of one request by this name.
+    const by = `${action.replace(' ', '_')}-${this.counts.commands}`;
+    host.process?.node.submit(command, { by }).then(
+      (outcome) => {
+        if (outcome.outcome !== 'refused') return;
+        this.counts.refusals += 1;
+        if (outcome.refusal.message.includes('cycle')) this.counts.refusedCycles += 1;
+      },
+      (error: unknown) => (this.#world.violation ??= error),
+    );
+  }
+}
+
+const update = ({ taskId }: ModelTask, changes: TaskChanges): Command => ({
+  type: 'UpdateTask',
+  taskId,
+  version: null,
+  changes,
+});

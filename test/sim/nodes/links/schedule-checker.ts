@@ -1,0 +1,162 @@
+import type { TaskEvent } from '../../../../src/tasks/evolve/event.ts';
+import { clipSpan, readLedger } from '../../../../src/tasks/ledger/ledger.ts';
+import { assertRule } from '../../checks/rule.ts';
+import type { NodeWorld } from '../node-world.ts';
+import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import {
+  CONCURRENT_MS,
+  formatTask,
+  formatTime,
+  formatTimes,
+  inheritsSchedule,
+  isOpen,
+  listRuns,
+  type ModelTask,
+  nextDueMs,
+  type TaskModel,
+} from './task-model.ts';
+
+/** After this many conflicts, the schedule of an upstream task changes alone, and the monitor updates the others. */
+const CONFLICTS_MAX = 4;
+
+/** A task has had the schedule of this source since this time. */
+interface Inheritance {
+  readonly source: ModelTask;
+  readonly sinceMs: number;
+}
+
+/**
+ * Checks the due times of dependent tasks, the links and the inherited schedules (U1, U6 and U7). `DueTimeChecker`
+ * checks in addition that each opened run has the due time that follows from the previous one.
+ */
+export class ScheduleChecker implements InvariantChecker {
+  readonly counts = { inheritedUpdates: 0, lateInheritedUpdates: 0 };
+  readonly #world: NodeWorld;
+  readonly #model: TaskModel;
+  readonly #inheritances = new Map<ModelTask, Inheritance>();
+  readonly #resumedAtMs = new Map<ModelTask, number>();
+
+  constructor(world: NodeWorld, model: TaskModel) {
+    this.#world = world;
+    this.#model = model;
+  }
+
+  beforeEvent(event: TaskEvent, { atMs, by }: AppliedDecision): void {
+    const task = this.#model.taskOf(event);
+    if (task === undefined) return;
+    if (event.type === 'TaskResumed') this.#resumedAtMs.set(task, atMs);
+    if (event.type === 'TaskUpdated' && inheritsSchedule(task) && event.definition.schedule.format === '@after') {
+      const isChanged = formatTimes(event.definition.schedule) !== formatTimes(task.definition.schedule);
+      if (isChanged) this.counts[by === 'schedule' ? 'lateInheritedUpdates' : 'inheritedUpdates'] += 1;
+    }
+    if (event.type === 'ExecutionOpened')
+      assertRule(
+        !listRuns(task).some(({ trigger, dueAtMs }) => trigger === 'schedule' && dueAtMs === event.scheduledAtMs),
+        'One Run A Due Time',
+        () => `${formatTask(task)} opens a second run for ${formatTime(event.scheduledAtMs)}`,
+      );
+    if (event.type === 'DueTimesSkipped' && inheritsSchedule(task))
+      assertRule(
+        event.reason !== 'no_sender' && event.reason !== 'no_room',
+        'Inherited Schedule Is Equal',
+        () => `${formatTask(task)} applies its own misfire policy from ${formatTime(event.fromMs)}`,
+      );
+  }
+
+  afterDecision(decision: AppliedDecision): void {
+    if (!decision.events.some(({ type }) => ['TaskCreated', 'TaskUpdated', 'TaskCancelled'].includes(type))) return;
+    const { live } = this.#model;
+    for (const task of live) this.#checkNoCycle([task]);
+    const lagging = live.filter((task) => this.#hasFallenBehind(task, decision));
+    for (const task of lagging)
+      assertRule(
+        // The monitor catches up one task at a time.
+        decision.by === 'schedule' || decision.conflicts >= CONFLICTS_MAX,
+        'Inherited Schedule Is Equal',
+        () => `${this.#describeLag(task)} after entry ${decision.index} by ${decision.by}`,
+      );
+    for (const task of live) {
+      const source = this.#findSource(task);
+      if (source === undefined || !hasSameTimes(task, source)) this.#inheritances.delete(task);
+      else if (this.#inheritances.get(task)?.source !== source)
+        this.#inheritances.set(task, { source, sinceMs: this.#world.nowMs });
+    }
+  }
+
+  #checkNoCycle(path: readonly ModelTask[]): void {
+    for (const key of path.at(-1)?.definition.after ?? []) {
+      const upstream = this.#model.holderOf(key);
+      if (upstream === undefined) continue;
+      const longer = [...path, upstream];
+      assertRule(!path.includes(upstream), 'Links Have No Cycle', () => longer.map(formatTask).join(' after '));
+      this.#checkNoCycle(longer);
+    }
+  }
+
+  #findSource(task: ModelTask): ModelTask | undefined {
+    return inheritsSchedule(task) ? this.#model.holderOf(task.definition.after?.[0]) : undefined;
+  }
+
+  /** A link that is concurrent with the decision is left to the monitor. */
+  #hasFallenBehind(task: ModelTask, { atMs }: AppliedDecision): boolean {
+    const { source, sinceMs = atMs } = this.#inheritances.get(task) ?? {};
+    if (source === undefined || source !== this.#findSource(task)) return false;
+    return sinceMs < atMs - CONCURRENT_MS && !hasSameTimes(task, source);
+  }
+
+  #describeLag(task: ModelTask): string {
+    const describe = (one: ModelTask): string => `${formatTask(one)} has "${formatTimes(one.definition.schedule)}"`;
+    return `${describe(task)}, and its source ${describe(this.#findSource(task) ?? task)}`;
+  }
+
+  listObligations(): readonly Obligation[] {
+    return this.#model.live.flatMap((task): readonly Obligation[] => {
+      const source = this.#findSource(task);
+      if (source !== undefined && !hasSameTimes(task, source))
+        return [{ rule: 'Inherited Schedule Is Equal', text: this.#describeLag(task) }];
+      if (task.state !== 'scheduled' || task.definition.after === undefined) return [];
+      return [...this.#listUnaccountedTimes(task), ...this.#listUnopenedTimes(task)];
+    });
+  }
+
+  /** Lists the past due times that have neither an open run nor an outcome in the ledger. */
+  #listUnaccountedTimes(task: ModelTask): readonly Obligation[] {
+    const { committed, nowMs } = this.#world;
+    const stored = committed.task(task.taskId);
+    const spans = stored === undefined ? [] : readLedger(stored, committed.ledgerPages(stored)).spans;
+    const open = listRuns(task).filter((run) => run.trigger === 'schedule' && isOpen(run));
+    const isAccounted = (atMs: number): boolean =>
+      open.some(({ dueAtMs }) => dueAtMs === atMs) ||
+      spans.some((span) =>
+        span.isApproximate ? span.fromMs <= atMs && atMs <= span.throughMs : clipSpan(span, atMs, atMs + 1).length > 0,
+      );
+    const lostMs: number[] = [];
+    for (const { schedule, fromMs, untilMs } of task.epochs) {
+      const endMs = Math.min(untilMs, nowMs) - CONCURRENT_MS;
+      for (let atMs = nextDueMs(schedule, fromMs + CONCURRENT_MS); atMs < endMs; atMs = nextDueMs(schedule, atMs))
+        if (!isAccounted(atMs)) lostMs.push(atMs);
+    }
+    return lostMs.map((atMs) => ({
+      rule: 'One Run A Due Time',
+      text: `${formatTask(task)} has neither a run nor a ledger record for ${formatTime(atMs)}`,
+    }));
+  }
+
+  /** Lists the times for which the source has succeeded, and the task that inherits its schedule has no run. */
+  #listUnopenedTimes(task: ModelTask): readonly Obligation[] {
+    const inheritance = this.#inheritances.get(task);
+    if (inheritance === undefined) return [];
+    const sinceMs = Math.max(inheritance.sinceMs, this.#resumedAtMs.get(task) ?? 0) + CONCURRENT_MS;
+    const opened = new Set(listRuns(task).map(({ dueAtMs }) => dueAtMs));
+    return listRuns(inheritance.source)
+      .filter(({ trigger, state }) => trigger === 'schedule' && state === 'succeeded')
+      .filter(({ dueAtMs }) => dueAtMs > sinceMs && !opened.has(dueAtMs))
+      .map(({ dueAtMs }) => ({
+        rule: 'Inherited Schedule Is Equal',
+        text: `${formatTask(task)} has no run for ${formatTime(dueAtMs)}, for which its source has succeeded`,
+      }));
+  }
+}
+
+const hasSameTimes = (one: ModelTask, other: ModelTask): boolean =>
+  formatTimes(one.definition.schedule) === formatTimes(other.definition.schedule);
