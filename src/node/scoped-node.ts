@@ -72,12 +72,12 @@ export function createScopedNode(node: SchedulerNode, scope: AccessScope, pathNa
     // Submitted individually, because the tags of each task must be checked.
     submitMany: (commands, context) =>
       Promise.all(commands.map(async (command) => toBulkItemOutcome(await submit(command, context)))),
-    async dryRun(commands, context, assumed, assumedKeys) {
+    async dryRun(commands, context, assumed, planned) {
       const results = await node.dryRun(
         commands.map((command) => scopeCommand(command)),
         context,
         assumed,
-        assumedKeys,
+        planned,
       );
       if (!results.ok) return results;
       const redacted = results.value.map(async (one, at) => {

@@ -52,7 +52,10 @@ describe('a task with `after` and a schedule of its own', () => {
       await advance('01T02:25');
       assert.deepEqual(takeCalls(), ['a 01T02:00']);
       const [{ headers }] = target.received;
-      await client().report({ id: headers['webhook-id'], token: headers['xcron-report-token'] }, { status: 'succeeded' });
+      await client().report(
+        { id: headers['webhook-id'], token: headers['xcron-report-token'] },
+        { status: 'succeeded' },
+      );
       await advance('01T02:26');
       assert.deepEqual(takeCalls().sort(), sent);
     });
@@ -90,7 +93,7 @@ describe('a task with an inherited schedule', () => {
     await put('a', { schedule: NIGHTLY, jitter: '30m', ends_at: '2027-03-01T12:00:00Z' });
     await put('b', { after: ['a'] });
     await advance('01T13:00');
-    assert.equal((await client().get({ key: 'b' })).state, 'completed');
+    assert.equal((await put('b', { after: ['a'] })).state, 'completed');
     await client().update({ key: 'a' }, { ends_at: null });
     await advance('02T13:00');
     const calls = takeCalls();
@@ -158,13 +161,17 @@ describe('the alert of a blocked task', () => {
     await advance('01T12:00');
     assert.deepEqual(
       alerts.map(({ task, upstream }) => [task.key, upstream]),
-      [['c', { key: 'b', cause: 'failed' }]],
+      [['c', { key: 'b', cause: 'blocked' }]],
     );
   });
 
   test('comes if the job type of the upstream task is paused', async (t) => {
     const { put, advance, alerts, client, states } = await startLinkedTasks(t);
-    await client().put('a', { name: 'shop:a', schedule: NIGHTLY, callback: { url: 'xcron://shop/a', body: { job: 'a' } } });
+    await client().put('a', {
+      name: 'shop:a',
+      schedule: NIGHTLY,
+      callback: { url: 'xcron://shop/a', body: { job: 'a' } },
+    });
     await client().jobType('shop', 'a').pause();
     await put('b', { after: ['a'] });
     await advance('02T12:00');

@@ -39,10 +39,10 @@ describe('a chain of three tasks', () => {
     const upload = await client().get({ key: 'upload' });
     assert.deepEqual([upload.health, upload.health_cause.upstream], ['blocked', 'dump']);
     const { incidents } = await client().health();
-    assert.deepEqual(
-      incidents.flatMap(({ upstream, cause }) => (upstream ? `${upstream} ${cause}` : [])).sort(),
-      ['dump failed', 'upload failed'],
-    );
+    assert.deepEqual(incidents.flatMap(({ upstream, cause }) => (upstream ? `${upstream} ${cause}` : [])).sort(), [
+      'dump failed',
+      'upload blocked',
+    ]);
     statuses.dump = 204;
     await client().retry((await runs('dump'))[0]);
     await advance('01T09:01');

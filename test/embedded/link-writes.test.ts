@@ -59,7 +59,7 @@ test('a bulk write orders its tasks, and limits the ancestors from both ends of 
   })).toReversed();
   const resultsOf = async (tasks, dryRun) => (await client().putAll(tasks, { dryRun })).map(({ result }) => result);
   const created = Array(ANCESTORS_MAX + 1).fill('created');
-  assert.deepEqual(await resultsOf(chain.slice(1), true), created);
+  assert.deepEqual(await resultsOf(chain, true), ['refused', ...created]);
   assert.deepEqual(await resultsOf(chain, false), ['refused', ...created]);
   await put('root', { schedule: NIGHTLY });
   await assert.rejects(client().update({ key: 'step-0' }, { after: ['root'] }), /at most 100 tasks/);
@@ -67,8 +67,30 @@ test('a bulk write orders its tasks, and limits the ancestors from both ends of 
     { ...toTask('x', { after: ['y'] }), key: 'x' },
     { ...toTask('y', { after: ['x'] }), key: 'y' },
   ];
-  assert.ok((await resultsOf(cycle, true)).includes('refused'));
-  assert.deepEqual(await resultsOf(cycle, false), ['refused', 'refused']);
+  for (const dryRun of [true, false]) assert.deepEqual(await resultsOf(cycle, dryRun), ['refused', 'refused']);
+});
+
+test('a dry run checks links against the tasks that its earlier items would write', async (t) => {
+  const { put, client, toTask } = await startLinkedTasks(t);
+  await put('a', { schedule: NIGHTLY, timezone: 'Europe/Berlin' });
+  await put('b', { after: ['a'] });
+  const write = async (tasks: Record<string, object>, dryRun: boolean) => {
+    const items = Object.entries(tasks).map(([key, fields]) => ({ ...toTask(key, fields), key }));
+    return (await client().putAll(items, { dryRun })).map(({ result, changed }) => [result, ...changed].join(' '));
+  };
+  for (const [tasks, results] of [
+    [
+      { a: { schedule: NIGHTLY, timezone: 'Europe/Berlin' }, b: { after: ['a'], name: 'renamed' } },
+      ['unchanged', 'changed name'],
+    ],
+    [{ hourly: { schedule: '@hourly' }, join: { after: ['a', 'hourly'] } }, ['created', 'refused']],
+    [{ once: { schedule: 'in 1d' }, next: { after: ['once'] } }, ['created', 'refused']],
+    [
+      { join: { after: ['a', 'b'] }, a: { schedule: '0 3 * * *', timezone: 'Europe/Berlin' } },
+      ['created', 'changed schedule'],
+    ],
+  ] as const)
+    for (const dryRun of [true, false]) assert.deepEqual(await write(tasks, dryRun), results);
 });
 
 test('a write warns of an upstream task that is due too late, in either season', async (t) => {

@@ -2,6 +2,7 @@ import { isInScope } from '../access/access-scope.ts';
 import { originOf } from '../callbacks/destination.ts';
 import type { AccessScope } from '../decide/command.ts';
 import { INCIDENT_TASKS_MAX } from '../limits.ts';
+import { toNamespacedKey } from '../namespaced-key.ts';
 import { NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import { getTaskKind, mapTaskKinds, type TaskKind } from '../task-kind.ts';
 import type { TaskSummary } from '../task-summary.ts';
@@ -106,7 +107,7 @@ const isOutage = ({ cause }: Incident): boolean => cause.kind === 'target_down' 
 
 function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
   const problems = tasks.flatMap(listProblems).sort((a, b) => a.sinceMs - b.sinceMs);
-  const groups = Map.groupBy(problems, ({ cause }) =>
+  const groups = Map.groupBy(problems, ({ cause, task }) =>
     JSON.stringify([
       cause.kind,
       cause.target,
@@ -114,7 +115,7 @@ function groupIncidents(tasks: readonly AssessedTask[]): readonly Incident[] {
       cause.job,
       cause.errorType ?? cause.detail,
       cause.isSilent,
-      cause.upstream,
+      cause.upstream && toNamespacedKey(task.definition.namespace, cause.upstream),
     ]),
   );
   const incidents = [...groups.values()].map((group): Incident => {

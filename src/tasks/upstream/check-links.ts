@@ -8,20 +8,20 @@ import { ANCESTORS_MAX, DEPENDENT_TASKS_MAX } from '../limits.ts';
 import { getNamespacedKey, toNamespacedKey } from '../namespaced-key.ts';
 import { differsInJitterOnly, isSameSchedule } from '../occurrences/same-schedule.ts';
 import type { TaskId } from '../task.ts';
-import type { TaskSummary } from '../task-summary.ts';
+import type { DefinitionSummary, TaskSummary } from '../task-summary.ts';
 import type { LinkGraph } from './link-graph.ts';
-import { INHERITED_SCHEDULE, toInheritedSchedule } from './upstream.ts';
+import { INHERITED_SCHEDULE, isInherited, toInheritedSchedule } from './upstream.ts';
 
 /** A task as a write would leave it. */
 export interface LinkedDraft extends Pick<TaskDraft, 'namespace' | 'key' | 'schedule'> {
   readonly after: readonly string[];
 }
 
-/**
- * The keys that a task would wait for, directly or not, with their tasks. `assumed` stands for a task that is written
- * earlier in the same dry run.
- */
-export type Ancestors = ReadonlyMap<string, TaskSummary | 'assumed' | undefined>;
+/** `assumed` stands for a task that the caller of a dry run has promised, and whose definition is unknown. */
+export type Ancestor = Pick<TaskSummary, 'definition' | 'state' | 'finishedAtMs'> | 'assumed';
+
+/** The keys that a task would wait for, directly or not, with their tasks. */
+export type Ancestors = ReadonlyMap<string, Ancestor | undefined>;
 
 /** A dry run validates a task with this schedule if it would inherit that of an assumed task. */
 const ASSUMED_SCHEDULE: Schedule = { kind: 'cron', format: '', fields: '0 0 0 * * *', timezone: 'UTC', dst: 'once' };
@@ -46,12 +46,24 @@ export function checkLinks(
       return refuse(`no scheduled or paused task has the key ${JSON.stringify(key)}: create it first`);
     if (task.definition.schedule.kind === 'once')
       return refuse(`${JSON.stringify(key)} is a one-time task, and only recurring tasks can be linked`);
-    schedules.set(key, task.definition.schedule);
+    schedules.set(key, findSourceSchedule(task.definition, ancestors));
   }
   if (draft.key != null && ancestors.has(draft.key))
     return refuse(`the links would form a cycle, because one of these tasks waits for ${JSON.stringify(draft.key)}`);
   if (ancestors.size > ANCESTORS_MAX) return refuse(TOO_MANY_ANCESTORS);
   return draft.schedule === INHERITED_SCHEDULE ? inheritSchedule(schedules) : ok(null);
+}
+
+/** Follows an inherited schedule to its source, which may have changed before the copies have. */
+function findSourceSchedule(definition: DefinitionSummary, ancestors: Ancestors): Schedule {
+  let current = definition;
+  // The bound ends a cycle, which the caller then refuses.
+  for (let steps = 0; steps < ancestors.size && isInherited(current.schedule); steps += 1) {
+    const source = ancestors.get(current.after?.[0] ?? '');
+    if (source === 'assumed' || source?.finishedAtMs !== null || source.definition.schedule.kind === 'once') break;
+    current = source.definition;
+  }
+  return current.schedule;
 }
 
 function inheritSchedule(schedules: ReadonlyMap<string, Schedule>): Result<Schedule, Refusal> {

@@ -37,7 +37,7 @@ export function findUpstreamWarning(
     const gapMs = findShortGapMs(task, atMs, upstream, planner);
     if (gapMs === null) continue;
     const when = offsetMs === 0 ? '' : 'for a part of the year, ';
-    return `${when}${key} is due ${serializeDuration(gapMs)} after this task, so each run matches its previous run: schedule this task later, or set the schedule to "@after"`;
+    return `${when}${key} is due ${serializeDuration(gapMs)} after this task, so each run matches its previous run: schedule this task at the same time or later`;
   }
   const hasRun = upstream.lastSuccessMs !== undefined || upstream.openRuns.length > 0;
   if (hasRun || nextNominalMs(upstream, nowMs, planner) <= nextNominalMs(task, nowMs, planner)) return null;

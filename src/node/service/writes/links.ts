@@ -11,7 +11,13 @@ import type { LogDecision } from '../../../tasks/log/entry.ts';
 import { getNamespacedKey, toNamespacedKey } from '../../../tasks/namespaced-key.ts';
 import { isSameSchedule } from '../../../tasks/occurrences/same-schedule.ts';
 import type { Task } from '../../../tasks/task.ts';
-import { type Ancestors, checkGraphLimits, checkLinks, type LinkedDraft } from '../../../tasks/upstream/check-links.ts';
+import {
+  type Ancestor,
+  type Ancestors,
+  checkGraphLimits,
+  checkLinks,
+  type LinkedDraft,
+} from '../../../tasks/upstream/check-links.ts';
 import { decideInheritSchedule } from '../../../tasks/upstream/inherit-schedule.ts';
 import type { LinkGraph } from '../../../tasks/upstream/link-graph.ts';
 import { INHERITED_SCHEDULE, isInherited, toInheritedSchedule } from '../../../tasks/upstream/upstream.ts';
@@ -26,8 +32,11 @@ export function mayLinkTasks(command: Command): boolean {
   return (after ?? key) != null || schedule === INHERITED_SCHEDULE;
 }
 
+/** The tasks that the earlier items of a dry run would have written, by key. */
+export type PlannedTasks = Map<string, Ancestor>;
+
 /** Only the leader has the graph, so a dry run does not check the limits that need it. */
-type LinkSource = { readonly graph: LinkGraph } | { readonly assumedKeys: ReadonlySet<string> };
+type LinkSource = { readonly graph: LinkGraph } | { readonly planned: PlannedTasks };
 
 /** Checks the upstream tasks of a write, and adds the schedule that its task inherits. */
 export async function resolveLinks<C extends Command>(
@@ -40,10 +49,10 @@ export async function resolveLinks<C extends Command>(
   const draft = toLinkedDraft(command, stored);
   if (draft === null) return ok(command);
   // A worker repeats its definitions at every start, which must not fail because an upstream task is gone.
-  const put = command.type === 'PutTask' && stored?.finishedAtMs === null ? planPut(command, stored, context) : null;
+  const put = command.type === 'PutTask' && stored !== undefined ? planPut(command, stored, context) : null;
   if (put?.ok === true && put.value.kind === 'unchanged') return ok(command);
 
-  const ancestors = await readAncestors(projection, draft, 'graph' in source ? new Set() : source.assumedKeys);
+  const ancestors = await readAncestors(projection, draft, 'graph' in source ? new Map() : source.planned);
   const checked = checkLinks(draft, ancestors, command);
   if (!checked.ok) return checked;
   const refusal = 'graph' in source ? checkGraphLimits(draft, stored?.taskId, source.graph) : null;
@@ -95,17 +104,18 @@ function toLinkedDraft(command: Command, stored: Task | undefined): LinkedDraft 
 async function readAncestors(
   projection: Projection,
   { namespace, key: ownKey, after }: LinkedDraft,
-  assumedKeys: ReadonlySet<string>,
+  planned: PlannedTasks,
 ): Promise<Ancestors> {
-  const ancestors = new Map<string, Task | 'assumed' | undefined>(after.map((key) => [key, undefined]));
+  const ancestors = new Map<string, Ancestor | undefined>(after.map((key) => [key, undefined]));
   for (const key of ancestors.keys()) {
     if (ancestors.size > ANCESTORS_MAX && !after.includes(key)) break;
-    if (assumedKeys.has(key)) ancestors.set(key, 'assumed');
-    if (assumedKeys.has(key) || key === ownKey) continue;
-    const task = (await findKeyOwner(projection, toNamespacedKey(namespace, key)))?.task;
+    if (key === ownKey) continue;
+    const stored = (await findKeyOwner(projection, toNamespacedKey(namespace, key)))?.task;
+    const isKnown = planned.get(key) === 'assumed' && stored?.finishedAtMs === null;
+    const task = isKnown ? stored : (planned.get(key) ?? stored);
     ancestors.set(key, task);
-    for (const earlier of (task?.state !== 'cancelled' && task?.definition.after) || [])
-      if (!ancestors.has(earlier)) ancestors.set(earlier, undefined);
+    if (task === undefined || task === 'assumed' || task.state === 'cancelled') continue;
+    for (const earlier of task.definition.after ?? []) if (!ancestors.has(earlier)) ancestors.set(earlier, undefined);
   }
   return ancestors;
 }

@@ -15,31 +15,14 @@ function readLinks(item: unknown, at: number): ItemLinks {
   return { at, key: typeof key === 'string' ? key : null, after: keys };
 }
 
-const hasAfter = (item: unknown): boolean => (item as { readonly after?: unknown } | null)?.after != null;
+export const hasAfter = (item: unknown): boolean => (item as { readonly after?: unknown } | null)?.after != null;
 
-function sortItems(items: readonly unknown[]): readonly ItemLinks[] {
-  return sortByDependencies(
+/** Returns the positions of the items in the order in which they are written. */
+export function sortUpstreamFirst(items: readonly unknown[]): readonly number[] {
+  const sorted = sortByDependencies(
     items.map(readLinks),
     ({ key }) => key,
     ({ after }) => after,
   );
-}
-
-/** Returns the positions of the items in the order in which they are written: upstream tasks first. */
-export const orderBulkItems = (items: readonly unknown[]): readonly number[] =>
-  items.some(hasAfter) ? sortItems(items).map(({ at }) => at) : [...items.keys()];
-
-/**
- * Lists the keys that a dry run may assume, because the request writes them before every item that names them. That
- * leaves out one key of each cycle, so the dry run refuses what the write would refuse.
- */
-export function listUpstreamKeys(items: readonly unknown[]): readonly string[] {
-  if (!items.some(hasAfter)) return [];
-  const named = new Set<string>();
-  const keys: string[] = [];
-  for (const { key, after } of sortItems(items)) {
-    for (const one of after) named.add(one);
-    if (key !== null && !named.has(key)) keys.push(key);
-  }
-  return keys;
+  return sorted.map(({ at }) => at);
 }

@@ -35,7 +35,7 @@ export const incidentSchema = closedObject({
   upstream: Type.Optional(
     Type.String({
       description:
-        'For `queued`: the key of the upstream task that blocks the tasks. `cause` is then `failed`, `missed` or `paused`.',
+        'For `queued`: the key of the upstream task that blocks the tasks. `cause` is then `failed`, `missed`, `paused` or `blocked`.',
     }),
   ),
   since: timestampSchema('When the outage began, or the first task was affected.'),
