@@ -1,5 +1,9 @@
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
+import { YEARLY_TASK } from '../harness/client.ts';
 import { SECRET_NAME } from '../harness/in-process-node.ts';
+
+/** The task that `TASK_WITH_ALL_FIELDS` runs after. Create it first. */
+export const UPSTREAM_TASK = { ...YEARLY_TASK, key: 'upstream' };
 
 /**
  * A non-default value for each field of `POST /v1/tasks`. Fields that are not listed here use the example from the
@@ -47,6 +51,7 @@ export const TASK_WITH_ALL_FIELDS = {
   completion: 'report',
   deadline: '3h',
   success_if: { json: { code: 0, data: { ok: true } }, contains: ['done'], not_contains: ['Fatal'], or_status: [409] },
+  after: [UPSTREAM_TASK.key],
   group: undefined,
   group_concurrency: undefined,
 };

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
 import { sendJson, YEARLY_TASK } from '../harness/client.ts';
 import { openInProcessCluster } from '../harness/nats-cluster.ts';
-import { TASK_WITH_ALL_FIELDS as HTTP_TASK } from './every-field.ts';
+import { TASK_WITH_ALL_FIELDS as HTTP_TASK, UPSTREAM_TASK } from './every-field.ts';
 
 /** Only the task of a worker can have a priority and a group, and it cannot have a success rule. */
 const WORKER_TASK = {
@@ -85,6 +85,7 @@ async function checkFieldsSurvive(
   };
 
   await sendJson('POST', `${url}/v1/cluster/set-limit`, { name: fullTask.limit, rate: '10/s' });
+  await sendJson('POST', `${url}/v1/tasks`, UPSTREAM_TASK);
   compare('created by POST', await sendJson('POST', `${url}/v1/tasks`, { ...fullTask, key: 'posted' }), 'posted');
   compare('created by PUT', await sendJson('PUT', `${url}/v1/tasks/key:put`, { ...fullTask, key: 'put' }), 'put');
   const defaultTask = await sendJson('POST', `${url}/v1/tasks`, { ...YEARLY_TASK, key: 'plain' });

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { TASK_FIELD_ENTRIES } from '../../../src/tasks/fields/task-fields.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
-import { TASK_WITH_ALL_FIELDS } from '../../e2e/every-field.ts';
+import { TASK_WITH_ALL_FIELDS, UPSTREAM_TASK } from '../../e2e/every-field.ts';
 import { withScenarioFixture } from '../../faults/scenarios/scenario.ts';
 import { checkStates } from '../../faults/state-check.ts';
 import { call } from '../../harness/call.ts';
@@ -55,6 +55,7 @@ export function checkMixedClusterState({
     assert.ok(old !== undefined && upgraded !== undefined);
     await restartWithVersion(upgraded, current);
     await retryOperation(cluster, 'set-limit', { name: TASK_WITH_ALL_FIELDS.limit, rate: '10/s' });
+    if ('after' in full) await put(old.node.url, [UPSTREAM_TASK]);
     await scene.fireEverySecond(2);
     for (const [at, { node }] of [old, upgraded].entries()) {
       await retryOperation(cluster, 'transfer', { node_id: node.nodeId });

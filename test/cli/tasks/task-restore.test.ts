@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/lib/base/time-units.ts';
 import { HOUSEKEEPING_INTERVAL_MS } from '../../../src/node/replication/limits.ts';
 import { TASK_HISTORY_RECORDS_MAX } from '../../../src/tasks/limits.ts';
-import { TASK_WITH_ALL_FIELDS } from '../../e2e/every-field.ts';
+import { TASK_WITH_ALL_FIELDS, UPSTREAM_TASK } from '../../e2e/every-field.ts';
 import { serveCluster } from '../../harness/served-cluster.ts';
 import { createTemporaryDirectory, runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
@@ -46,6 +46,7 @@ test('restored schedules have the same due times and the same export', async (t)
   const { served, cli, send, create, restore } = await startCluster(t, ['a', 'b', 'c']);
   await send('POST', '/v1/cluster/set-limit', { name: 'mail', concurrency: 2 });
   await send('PUT', '/v1/namespaces/shop/calendars/closed', ['2027-01-12', '2037-01-12']);
+  await create(UPSTREAM_TASK);
   const ids = [
     (await send('POST', '/xcron/createTask', { type: 1, format: '0 9 1 * *', callback })).data.task_id,
     await create({ key: 'interval', schedule: '@every 2w' }),
