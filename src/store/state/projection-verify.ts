@@ -324,7 +324,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
 /** The prefix of a definition without namespace, key, name and tags, as `rows.ts` serializes it. */
 const UNLABELLED_PREFIX = '{"definition":{"name":null,"tags":[],';
 /** Matches the other parts of a definition from which index rows are derived. */
-const INDEXED_CONTENT = /"(?:DueTimesSkipped|calendars|history)"/;
+const INDEXED_CONTENT = /"(?:DueTimesSkipped|calendars|history|after)"/;
 
 /**
  * Whether the text shows that no index rows derive from the definition. That holds for most, and not parsing them halves
