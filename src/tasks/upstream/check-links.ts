@@ -1,4 +1,4 @@
-/** The rules for a write that sets `after` (U6). The leader decides such writes one at a time. */
+/** The rules for a write that sets `after` (U6). The leader orders such writes (`link-locks.ts`). */
 
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { Schedule } from '../../schedule/types.ts';

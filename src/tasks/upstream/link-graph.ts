@@ -47,6 +47,12 @@ export class LinkGraph {
     for (const key of link.after) this.#dependents.delete(key, link);
   }
 
+  /** Whether the task with this key has exactly these links. */
+  hasLinks(key: NamespacedKey, after: readonly NamespacedKey[]): boolean {
+    const known = this.#byKey.get(key)?.after;
+    return known?.length === after.length && known.every((one, at) => one === after[at]);
+  }
+
   /** The tasks that name this key in `after`. */
   dependentsOf(key: NamespacedKey): ReadonlySet<Link> {
     return this.#dependents.get(key);
