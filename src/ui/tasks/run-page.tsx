@@ -243,14 +243,14 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
   const headers = Object.entries(sent?.headers ?? {});
   return (
     <Panel title={isPending ? 'Pending request' : isSent ? 'Sent request' : 'Request'} icon={Send} isPadded>
-      {!isAttempted && ended_at !== null ? <p>The run ended before a request was sent.</p> : null}
-      {sent == null ? (
+      {isAttempted ? null : (
+        <p>{ended_at === null ? 'No request has been sent yet.' : 'The run ended before a request was sent.'}</p>
+      )}
+      {sent == null && isAttempted ? (
         <p class="quiet">
           {sent === null
             ? 'The task has changed since this run, and the original request was not retained.'
-            : isPending && !isAttempted
-              ? 'No request has been sent yet.'
-              : 'This node does not report the sent request.'}{' '}
+            : 'This node does not report the sent request.'}{' '}
           <a href={`#/tasks/${task_id}`}>Show the current task</a>
         </p>
       ) : null}
