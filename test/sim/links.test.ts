@@ -11,7 +11,7 @@ test('U1 to U8: over hours of outages, blocked tasks alert unless their blocker 
 });
 
 test('U7: a PUT that races with a change of the upstream schedule keeps the new one', async () => {
-  const { inheritedUpdates = 0, released = 0 } = await assertLinksHold(4);
+  const { inheritedUpdates = 0, released = 0 } = await assertLinksHold(848);
   assert.ok(inheritedUpdates > 0 && released > 0);
 });
 

@@ -57,6 +57,12 @@ export class LinkWorkload {
     return key !== undefined;
   }
 
+  /** Makes some targets fail or respond late. */
+  varyTargets(): void {
+    for (const { definition } of this.#model.live)
+      this.#behaviours.set(definition.callback.url, this.#random.pick(BEHAVIOURS));
+  }
+
   /** Makes a task fail, or pauses it, until a user happens to repair it. */
   breakChain(): void {
     const named = this.#model.live.flatMap(({ definition }) => definition.after ?? []);
@@ -82,7 +88,6 @@ export class LinkWorkload {
     const target = { taskId: task.taskId, version: null };
     const { key = 'a', after = [], callback } = task.definition;
     const other = random.pick(this.#model.live);
-    const pickRun = (runs: readonly { readonly run: number }[]) => (runs.length === 0 ? [] : [random.pick(runs).run]);
     switch (action) {
       case 'put':
         return [this.#buildPut(random.pick(KEYS), random.chance(0.7))];
@@ -114,13 +119,19 @@ export class LinkWorkload {
       case 'run':
         return [{ type: 'RunTask', ...target, ...(random.chance(0.3) && { own: { body: '1' } }) }];
       case 'retry': {
-        const runs = listRuns(task).filter(({ state }) => state === 'failed' || state === 'gated');
-        return pickRun(runs.slice(-2)).map((run) => ({ type: 'RetryRun', ...target, run }));
+        const state = random.pick(['failed', 'failed', 'gated']);
+        const candidates = this.#model.live.flatMap((one) => {
+          const { run } = listRuns(one).findLast((candidate) => candidate.state === state) ?? {};
+          return run === undefined ? [] : { type: 'RetryRun' as const, taskId: one.taskId, version: null, run };
+        });
+        return candidates.length === 0 ? [] : [random.pick(candidates)];
       }
       case 'retry all':
         return [{ type: 'RetryWaiting', ...target }];
-      case 'stop':
-        return pickRun(listRuns(task).filter(isOpen)).map((run) => ({ type: 'CancelRun', ...target, run }));
+      case 'stop': {
+        const open = listRuns(task).filter(isOpen);
+        return open.length === 0 ? [] : [{ type: 'CancelRun', ...target, run: random.pick(open).run }];
+      }
       case 'skip':
         return inheritsSchedule(task) ? [] : [{ type: 'SkipRun', ...target, dueAtMs: task.nextAtMs ?? 0 }];
       case 'backfill':

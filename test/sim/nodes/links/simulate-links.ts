@@ -75,6 +75,7 @@ export async function simulateLinks({
     yield* waitUntilServing(world);
     while (workload.createNext()) yield* waitFor(world, CREATION_MS);
     if (isSparse(seed)) workload.breakChain();
+    else workload.varyTargets();
     yield* waitFor(world, CREATION_MS);
     for (let round = 0; round < tempo.rounds; round += 1) {
       const outageMs = tempo.drawOutageMs(random, world.nowMs);
