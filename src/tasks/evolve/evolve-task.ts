@@ -55,8 +55,9 @@ export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['typ
  * because they may be long or contain secrets.
  */
 function previousScheduleFields(old: Schedule, next: Schedule): Pick<TaskRecord, 'before'> {
-  // An inherited schedule keeps its text when its times change.
-  const isSame = old.format === next.format && (old === next || !isInherited(old) || hasSameOccurrences(old, next));
+  // The text `@after` says nothing about the times. A record of a change would drop overdue times that have not changed.
+  const isLinked = old !== next && (isInherited(old) || isInherited(next));
+  const isSame = isLinked ? hasSameOccurrences(old, next) : old.format === next.format;
   const schedule = isSame ? {} : { schedule: old.format };
   const isMoved = old.kind === 'cron' && !(next.kind === 'cron' && next.timezone === old.timezone);
   const before = { ...schedule, ...(isMoved ? { timezone: old.timezone } : {}) };

@@ -280,7 +280,12 @@ export class DueTimeChecker {
 
   #onUpdated({ taskId, definition, nextAtMs, changed }: TaskUpdated, atMs: number, logTimeMs: number): void {
     const task = this.#task(taskId);
-    if (!isDeepStrictEqual(task.definition.schedule, definition.schedule)) {
+    const { schedule } = task.definition;
+    // A switch to or from `@after` changes the text, and need not change the times.
+    const isLinked = schedule.format === '@after' || definition.schedule.format === '@after';
+    if (
+      !isDeepStrictEqual(isLinked ? { ...schedule, format: definition.schedule.format } : schedule, definition.schedule)
+    ) {
       task.changed = { atMs, logTimeMs, nextAtMs: task.nextAtMs, isRecorded: changed !== undefined };
       const ranges = task.sentEarly.map((span): ExemptSpan => ({ ...span, exemption: 'newScheduleOmitsSentRange' }));
       task.exempt = [...task.exempt, ...ranges];
