@@ -14,6 +14,7 @@ import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { adminParityTests } from './admin-parity.ts';
+import { CRASH_ON_EVENT, dependencyFailoverTests } from './dependency-failover.ts';
 import { eventStreamTests } from './event-stream.ts';
 import { CLUSTER_SECRET, unauthorizedClientTests } from './unauthorized-nats-client.ts';
 
@@ -25,7 +26,8 @@ describe('three nodes over NATS', () => {
   let sink: Sink;
   before(async () => {
     sink = await openSink();
-    cluster = await openNatsCluster(['n1', 'n2', 'n3'], { XCRON_CLUSTER_SECRET: CLUSTER_SECRET }, ['--nats-events']);
+    const environment = { XCRON_CLUSTER_SECRET: CLUSTER_SECRET, ...CRASH_ON_EVENT };
+    cluster = await openNatsCluster(['n1', 'n2', 'n3'], environment, ['--nats-events']);
   });
   after(async () => {
     await cluster?.close();
@@ -159,6 +161,8 @@ describe('three nodes over NATS', () => {
     const restarted = await cluster.start(leader);
     assert.equal((await readJson(`${restarted.url}/v1/tasks/${taskId}`)).status, 200);
   });
+
+  describe('tasks with `after`', () => dependencyFailoverTests(() => cluster));
 
   test('with two of three nodes down, writes fail promptly and stale reads work until a quorum returns', async () => {
     const leader = await cluster.leader();
