@@ -6,15 +6,16 @@ import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { RELEASE } from '../bench/aging/fixture.ts';
 import { RELEASED_VERSIONS } from './released/checkout.ts';
 import { checkCronTimeouts, UNMARKED_TIMEOUTS_RELEASE } from './released/cron-timeouts.ts';
+import { checkClientsWithDependentTasks } from './released/dependent-tasks.ts';
 import { assertDowngradeRejected, assertRestoreRejected } from './released/downgrade.ts';
 import { checkFeatureGates, LEVEL_15_RELEASE } from './released/feature-gates.ts';
 import { JOB_CLIENT_RELEASE, runReleasedJobTests } from './released/jobs.ts';
 import { checkKilledConversion } from './released/killed-conversion.ts';
 import { checkLargeResults, WHOLE_RUNS_RELEASE } from './released/large-results.ts';
+import { checkLevel18Features, LEVEL_17_RELEASE } from './released/level-18-features.ts';
 import { checkMaskedAlerts, UNMARKED_NOTIFICATIONS_RELEASE } from './released/masked-alerts.ts';
 import { describeWithReleases, testRollingUpgrade } from './released/release-suite.ts';
 import { checkUpgradeInTokenOutage, UNTYPED_CAUSES_RELEASE } from './released/token-outage.ts';
-import { checkWeekdayModifiers, LEVEL_17_RELEASE } from './released/weekday-modifiers.ts';
 
 describeWithReleases('compatibility with released versions', (workspace) => {
   const { createDirectory, checkoutOf, upgradeFrom } = workspace;
@@ -54,8 +55,11 @@ describeWithReleases('compatibility with released versions', (workspace) => {
   test(`an upgrade from ${UNTYPED_CAUSES_RELEASE} during a token outage loses no run and no waiting alert`, (t) =>
     checkUpgradeInTokenOutage(t, upgradeFrom(UNTYPED_CAUSES_RELEASE)));
 
-  test(`"+" and "#L" are refused until the last ${LEVEL_17_RELEASE} member is upgraded`, () =>
-    checkWeekdayModifiers(upgradeFrom(LEVEL_17_RELEASE)));
+  test(`"+", "#L" and "after" are refused until the last ${LEVEL_17_RELEASE} member is upgraded`, () =>
+    checkLevel18Features(upgradeFrom(LEVEL_17_RELEASE)));
+
+  test(`the clients of ${LEVEL_17_RELEASE} read, patch, export and apply tasks with "after"`, (t) =>
+    checkClientsWithDependentTasks(t, createDirectory(), checkoutOf(LEVEL_17_RELEASE)));
 
   for (const previous of RELEASED_VERSIONS.slice(-1)) testRollingUpgrade(workspace, previous);
 });
