@@ -3,6 +3,7 @@ import { benchBacklog } from './backlog.ts';
 import { benchBlocking } from './blocking.ts';
 import { benchCore } from './core.ts';
 import { benchCreate } from './create.ts';
+import { benchDependencies } from './dependencies.ts';
 import { benchHistory } from './history.ts';
 import { benchIdle } from './idle.ts';
 import { benchJobCpu } from './job-cpu.ts';
@@ -43,6 +44,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   'look-ahead': benchLookAhead,
   million: benchMillion,
   aging: () => benchAging(optionsOf('aging')),
+  dependencies: benchDependencies,
   history: benchHistory,
   idle: () => benchIdle(optionsOf('idle')),
   backlog: () => benchBacklog(optionsOf('backlog')),
