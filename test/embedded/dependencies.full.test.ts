@@ -181,4 +181,94 @@ describe('the alert of a blocked task', () => {
     );
     assert.deepEqual(await states('b'), ['waiting', 'waiting']);
   });
+
+  test('comes an hour after a block that skipped its run at once', async (t) => {
+    const { put, advance, statuses, alerts, states } = await startLinkedTasks(t);
+    statuses.a = 202;
+    await put('a', {
+      schedule: NIGHTLY,
+      on_failure: { url: null },
+      overlap: 'replace',
+      completion: 'report',
+      deadline: '3d',
+    });
+    await put('b', { after: ['a'] });
+    await advance('02T12:00');
+    assert.deepEqual(await states('b'), ['skipped', 'waiting']);
+    assert.deepEqual(
+      alerts.map(({ at, upstream }) => [at, upstream.key]),
+      [['02T03:00', 'a']],
+    );
+  });
+
+  test('does not come while a repaired chain is still running', async (t) => {
+    const { put, advance, statuses, alerts, client, runs } = await startLinkedTasks(t);
+    await put('a', { schedule: NIGHTLY });
+    await put('b', { after: ['a'], completion: 'report', deadline: '1d' });
+    await put('c', { after: ['b'] });
+    Object.assign(statuses, { a: 400, b: 202 });
+    await advance('01T09:00');
+    statuses.a = 204;
+    await client().retry((await runs('a'))[0]);
+    await advance('01T12:00');
+    assert.deepEqual([...new Set(alerts.map(({ task }) => task.key))], ['a']);
+  });
+
+  test('repeats only an hour after a manual run has succeeded', async (t) => {
+    const { put, advance, alerts, client } = await startLinkedTasks(t);
+    await put('a', { schedule: NIGHTLY });
+    await put('b', { after: ['a'] });
+    await client().pause({ key: 'a' });
+    await advance('01T09:00');
+    await client().run({ key: 'b' });
+    await advance('01T12:00');
+    const failures = alerts.filter(({ type }) => type === 'execution.failed');
+    assert.deepEqual(
+      failures.map(({ at }) => at),
+      ['01T03:00', '01T10:00'],
+    );
+  });
+
+  test('does not stop the test clock when its task is cancelled', async (t) => {
+    const { put, advance, client, clock } = await startLinkedTasks(t);
+    await put('a', { schedule: NIGHTLY });
+    await put('b', { after: ['a'] });
+    await client().pause({ key: 'a' });
+    await advance('01T02:10');
+    await client().cancel({ key: 'b' });
+    await advance('01T09:00');
+    assert.equal(clock.now().toISOString(), '2027-03-01T09:00:00.000Z');
+  });
+});
+
+describe('the end of a chain', () => {
+  test('a blocked last run under max_runs is skipped, and the task runs at the next time', async (t) => {
+    const { put, advance, statuses, states } = await startLinkedTasks(t);
+    await put('a', { schedule: NIGHTLY });
+    await put('b', { after: ['a'], max_runs: 2 });
+    await advance('01T03:00');
+    statuses.a = 400;
+    await advance('02T03:00');
+    statuses.a = 204;
+    await advance('04T03:00');
+    assert.deepEqual(await states('b'), ['succeeded', 'skipped', 'succeeded']);
+  });
+
+  for (const schedule of [NIGHTLY, '0 8 * * *'])
+    test(`the last upstream run releases one run of "${schedule}", and no more`, async (t) => {
+      const { put, advance, states } = await startLinkedTasks(t);
+      await put('a', { schedule: NIGHTLY, ends_at: '2027-03-02T23:00:00Z' });
+      await put('b', { after: ['a'], schedule });
+      await advance('03T12:00');
+      assert.deepEqual(await states('b'), ['succeeded', 'succeeded', 'failed']);
+    });
+});
+
+test('a task with a deadline by the time of day follows its upstream task to an interval', async (t) => {
+  const { put, advance, client, states } = await startLinkedTasks(t);
+  await put('a', { schedule: NIGHTLY });
+  await put('b', { after: ['a'], expect: { succeeded_by: '06:00' } });
+  await client().update({ key: 'a' }, { schedule: '@every 1h' });
+  await advance('01T03:30');
+  assert.deepEqual(await states('b'), ['succeeded', 'succeeded', 'succeeded']);
 });

@@ -24,7 +24,10 @@ export class LinkLocks {
   async run<Outcome>(command: Command, graph: LinkGraph, decide: () => Promise<Outcome>): Promise<Outcome> {
     const { promise: finished, resolve } = Promise.withResolvers<void>();
     const write = { ...this.#describe(command, graph), finished };
-    const earlier = [...this.#writes].filter((other) => conflict(write, other));
+    const pending = [...this.#writes];
+    // An exclusive write already waits for all that came before it.
+    const lastExclusive = pending.findLastIndex(({ isExclusive }) => isExclusive);
+    const earlier = pending.slice(Math.max(lastExclusive, 0)).filter((other) => conflict(write, other));
     this.#writes.add(write);
     try {
       await Promise.all(earlier.map((other) => other.finished));

@@ -26,7 +26,7 @@ export function findBlockedAlert(
   factsByKey: FactsByKey,
   defaultUrl: string | null,
 ): BlockedAlert | null {
-  const { taskId, version, blocked, updatedAtMs } = task;
+  const { taskId, version, blocked, updatedAtMs, lastSuccessMs = 0, awaitingRuns = [] } = task;
   if (blocked === undefined || !mayAlertOnStall(task)) return null;
   const urlOf = ({ definition: { onFailure } }: TaskSummary) => (onFailure === undefined ? defaultUrl : onFailure.url);
   const isReportedBy = (blocker: TaskSummary | undefined): boolean => {
@@ -39,7 +39,10 @@ export function findBlockedAlert(
 
   // A run whose upstream task is missing fails, which alerts by itself.
   for (const { run, upstream } of checked.filter((one) => one.run.trigger === 'schedule' && !one.missingKey)) {
-    const blocker = listBlockers(upstream).find(({ key }) => !isReportedBy(factsByKey.get(key)?.task));
+    // A block can start and skip its run at the same moment. The next run then stands for that one.
+    const isSuccessor = !awaitingRuns.includes(blocked.run) && blocked.sinceMs >= run.scheduledAtMs;
+    const blockers = [...listBlockers(upstream), ...(isSuccessor ? [{ key: blocked.key, cause: blocked.cause }] : [])];
+    const blocker = blockers.find(({ key }) => !isReportedBy(factsByKey.get(key)?.task));
     if (blocker === undefined) continue;
     const excerpt = `it runs after ${JSON.stringify(blocker.key)}, which ${describeBlockCause(blocker.cause)}`;
     const cause = { status: null, error: 'upstream', excerpt, upstream: blocker };
@@ -51,8 +54,8 @@ export function findBlockedAlert(
       events: [{ type: 'RunStalled', taskId, run: run.run, attempt: 0, ...cause }],
       by: 'schedule',
     };
-    // As for a failing run, an update and a resume restart the hour.
-    return { atMs: Math.max(blocked.sinceMs, updatedAtMs) + STALL_ALERT_AFTER_MS, run, decision };
+    // As for a failing run, an update, a resume and a success restart the hour.
+    return { atMs: Math.max(blocked.sinceMs, updatedAtMs, lastSuccessMs) + STALL_ALERT_AFTER_MS, run, decision };
   }
   return null;
 }

@@ -84,6 +84,7 @@ export function checkGraphLimits(draft: LinkedDraft, taskId: TaskId | undefined,
   const key = getNamespacedKey(draft);
   if (key === null) return null;
   const changed = { key, after: draft.after.map((one) => toNamespacedKey(draft.namespace, one)) };
+  if (graph.hasLinks(key, changed.after)) return null;
   const isTooDeep = graph.descendantsOf(key).some((link) => graph.countAncestors(link, changed) > ANCESTORS_MAX);
   return isTooDeep
     ? refuse(`${TOO_MANY_ANCESTORS}, and a task that runs after this one would exceed that`).error

@@ -1,6 +1,6 @@
-import type { Execution, UpstreamRun } from '../execution.ts';
+import { type Execution, nominalMsOf, type UpstreamRun } from '../execution.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
-import { matchUpstream, type UpstreamFacts, type WaitingRun } from './match.ts';
+import { matchUpstream, nextNominalMs, type UpstreamFacts, type WaitingRun } from './match.ts';
 
 /** The upstream tasks by key. A key is absent if no recurring task has it. */
 export type FactsByKey = ReadonlyMap<string, UpstreamFacts>;
@@ -20,15 +20,20 @@ export function checkRun(waiting: WaitingRun, factsByKey: FactsByKey, planner: S
     const success = run.upstream?.find((one) => one.key === key && one.state === 'succeeded');
     if (success !== undefined) return success;
     const facts = factsByKey.get(key);
-    if (facts === undefined || hadFinishedBefore(run, facts)) return { key, state: 'missed' };
+    if (facts === undefined || hadFinishedBefore(waiting, facts, planner)) return { key, state: 'missed' };
     return { key, ...matchUpstream(waiting, facts, planner) };
   });
   return { run, upstream, missingKey: upstream.find((one) => isMissing(one, factsByKey.get(one.key)))?.key };
 }
 
-/** Otherwise the last success of a finished task would release runs forever. */
-const hadFinishedBefore = ({ scheduledAtMs }: Execution, { task }: UpstreamFacts): boolean =>
-  (task.finishedAtMs ?? Infinity) < scheduledAtMs;
+/** The last run of a completed task counts for one more due time. Otherwise it would release runs forever. */
+function hadFinishedBefore({ task, run }: WaitingRun, facts: UpstreamFacts, planner: SchedulePlanner): boolean {
+  const { state, definition, finishedAtMs, lastScheduledAtMs } = facts.task;
+  if ((finishedAtMs ?? Infinity) >= run.scheduledAtMs) return false;
+  if (state !== 'completed' || lastScheduledAtMs == null) return true;
+  const lastMs = planner.nominalMs(definition.schedule, lastScheduledAtMs);
+  return nextNominalMs(task, lastMs - 1, planner) < nominalMsOf(run);
+}
 
 function isMissing({ state, run }: UpstreamRun, facts: UpstreamFacts | undefined): boolean {
   if (state === 'succeeded' || facts?.task.finishedAtMs === null) return false;

@@ -46,7 +46,8 @@ export function recordUpstream(
   const [blocker] = listBlockers(upstream);
   if (blocker === undefined) return { task: isSatisfied(upstream) ? clearBlock(task) : task, execution: checked };
   const sinceMs = Math.min(task.blocked?.sinceMs ?? atMs, atMs);
-  return { task: { ...task, blocked: { ...blocker, sinceMs } }, execution: checked };
+  const { run } = task.blocked ?? execution;
+  return { task: { ...task, blocked: { ...blocker, sinceMs, run } }, execution: checked };
 }
 
 /** A run that failed while it waited must wait again when it is retried (U2). */
