@@ -1,4 +1,5 @@
 import { parseTaskId, type TaskId } from './task.ts';
+import { TASK_KEY_CHARS_MAX, TASK_KEY_PATTERN, TASK_KEY_SOURCE } from './task-key-format.ts';
 
 /**
  * A reference to a task: its id, or its key as `key:NAME`. Ids consist of digits only, so the two cannot be confused.
@@ -12,15 +13,8 @@ export interface TaskKeyRef {
 }
 
 const KEY_PREFIX = 'key:';
-export const TASK_KEY_CHARS_MAX = 200;
-/**
- * A key has no control characters and no leading or trailing whitespace. The pattern avoids lookbehind, which not every
- * tool supports.
- */
-const KEY = String.raw`[^\s\u0000-\u001f\u007f-\u009f](?:[^\u0000-\u001f\u007f-\u009f]*[^\s\u0000-\u001f\u007f-\u009f])?`;
-export const TASK_KEY_PATTERN = `^${KEY}$`;
-export const TASK_KEY_REF_PATTERN = `^${KEY_PREFIX}${KEY}$`;
-export const TASK_NAME_PATTERN = `^([1-9][0-9]{0,18}|${KEY_PREFIX}${KEY})$`;
+export const TASK_KEY_REF_PATTERN = `^${KEY_PREFIX}${TASK_KEY_SOURCE}$`;
+export const TASK_NAME_PATTERN = `^([1-9][0-9]{0,18}|${KEY_PREFIX}${TASK_KEY_SOURCE})$`;
 const TASK_KEY = new RegExp(TASK_KEY_PATTERN, 'u');
 
 /** Returns null if the text is neither a valid id nor a valid key. */

@@ -113,7 +113,8 @@ describe('a chain of three tasks', () => {
   test('follows a new schedule in the same entry, and skips the waiting run when `after` is removed', async (t) => {
     const { advance, takeCalls, statuses, client, states } = await startChain(t);
     await client().update({ key: 'dump' }, { schedule: '0 5 * * *', timezone: 'Asia/Tokyo' });
-    const [dump, prune] = [await client().get({ key: 'dump' }), await client().get({ key: 'prune' })];
+    const dump = await client().get({ key: 'dump' });
+    const prune = await client().get({ key: 'prune' });
     assert.deepEqual([prune.schedule, prune.timezone, prune.next_at], ['@after', 'Asia/Tokyo', dump.next_at]);
     assert.equal((await client().history({ key: 'prune' })).at(-1).by, (await client().history(dump.id)).at(-1).by);
     statuses.dump = 400;

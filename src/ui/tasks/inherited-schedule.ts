@@ -1,9 +1,10 @@
 import { TASK_FIELDS, TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
 import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { DEFAULT_POLICIES, type PolicyForm } from './policy-form.ts';
-import type { TaskForm } from './task-form.ts';
 
 /** How the task form treats a schedule that is inherited from an upstream task. */
+
+type ScheduleForm = PolicyForm & Readonly<Record<'schedule' | 'timezone' | 'after', string>>;
 
 /** The policies that are a part of the schedule, and so are inherited with it. */
 export const INHERITED_POLICIES: readonly (keyof PolicyForm)[] = [
@@ -11,18 +12,18 @@ export const INHERITED_POLICIES: readonly (keyof PolicyForm)[] = [
   ...TIMING_FIELDS.map(([name]) => name).filter((name) => name !== 'max_runs'),
 ];
 
-export const namesInheritedSchedule = ({ schedule }: TaskForm): boolean =>
+export const namesInheritedSchedule = ({ schedule }: ScheduleForm): boolean =>
   schedule.trim().toLowerCase() === INHERITED_SCHEDULE;
 
 /** Returns the key of the task whose schedule the form inherits, or null if it inherits none. */
-export function findScheduleSource(form: TaskForm): string | null {
+export function findScheduleSource(form: ScheduleForm): string | null {
   if (form.schedule.trim() !== '' && !namesInheritedSchedule(form)) return null;
   const [first = null] = TASK_FIELDS.after.parseInput(form.after) as readonly string[];
   return first;
 }
 
 /** Resets the fields that the form hides for an inherited schedule. The draft keeps them, in case it gets its own. */
-export function omitInheritedFields(form: TaskForm): TaskForm {
+export function omitInheritedFields<Form extends ScheduleForm>(form: Form): Form {
   if (findScheduleSource(form) === null) return form;
   const policies = Object.fromEntries(INHERITED_POLICIES.map((name) => [name, DEFAULT_POLICIES[name]]));
   return { ...form, ...policies, schedule: INHERITED_SCHEDULE, timezone: '' };

@@ -3,7 +3,7 @@ import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import { JOB_GROUP_CHARS_MAX } from '../../../tasks/limits.ts';
 import type { TaskState } from '../../../tasks/task.ts';
-import { TASK_KEY_CHARS_MAX } from '../../../tasks/task-name.ts';
+import { TASK_KEY_CHARS_MAX } from '../../../tasks/task-key-format.ts';
 import { PAYLOAD_SEARCH_NOTE } from '../../../tasks/task-summary.ts';
 import { optionalText } from '../../admin/schema-builders.ts';
 import {

@@ -28,7 +28,7 @@ export class AlertChecker implements InvariantChecker {
   /** The tasks that have alerted since their last success or update. */
   readonly #alerted = new Set<ModelTask>();
   readonly #alertedAtMs = new Map<ModelTask, number>();
-  /** An update and a resume restart the hour. */
+  /** An update, a resume and a success restart the hour. */
   readonly #changedAtMs = new Map<ModelTask, number>();
   /** The notifications that have not been delivered, with the task that each is about. */
   readonly #undelivered = new Map<TaskId, ModelTask>();
@@ -55,7 +55,8 @@ export class AlertChecker implements InvariantChecker {
       this.#alertedAtMs.set(task, this.#world.nowMs);
     }
     if (event.type === 'ExecutionSucceeded' || event.type === 'TaskUpdated') this.#alerted.delete(task);
-    if (event.type === 'TaskUpdated' || event.type === 'TaskResumed') this.#changedAtMs.set(task, decision.atMs);
+    if (['TaskUpdated', 'TaskResumed', 'ExecutionSucceeded'].includes(event.type))
+      this.#changedAtMs.set(task, decision.atMs);
     const block = this.#blocks.get(task);
     if (block !== undefined && mayEndBlock(task, event)) block.latestMs = null;
   }

@@ -4,7 +4,7 @@ import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
 import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
 import type { TaskId, TaskRecord } from '../../../../tasks/task.ts';
-import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-name.ts';
+import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';
 import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import {

@@ -6,8 +6,8 @@ import { getScheduleTimeZone } from '../../../../tasks/decide/decide.ts';
 import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../../../tasks/ledger/report.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import { parseTaskId, type TaskId } from '../../../../tasks/task.ts';
+import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
 import { getTaskKind, TASK_KINDS } from '../../../../tasks/task-kind.ts';
-import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-name.ts';
 import {
   closedObject,
   countSchema,

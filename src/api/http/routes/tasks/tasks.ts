@@ -17,7 +17,8 @@ import { HEALTH_STATES, type HealthState } from '../../../../tasks/health/health
 import { deriveJobState } from '../../../../tasks/jobs/job-state.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { Task, TaskId, TaskState } from '../../../../tasks/task.ts';
-import { TASK_KEY_CHARS_MAX, TASK_KEY_REF_PATTERN } from '../../../../tasks/task-name.ts';
+import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
+import { TASK_KEY_REF_PATTERN } from '../../../../tasks/task-name.ts';
 import { PAYLOAD_SEARCH_NOTE, type TaskSummary } from '../../../../tasks/task-summary.ts';
 import type { JsonOf } from '../../../admin/schema-builders.ts';
 import { checkMaskedChange } from '../../auth/masked-alerts.ts';
