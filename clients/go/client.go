@@ -46,13 +46,13 @@ func (c *Client) Get(ctx context.Context, task string) (Task, error) {
 	return c.requestTask(ctx, request{method: "GET", path: taskPath(task), repeatable: true})
 }
 
-// Filter selects tasks. Name matches a substring of the name, and Upstream a key in After.
-type Filter struct{ Tag, State, Name, Upstream string }
+// Filter selects tasks. Name matches a substring of the name.
+type Filter struct{ Tag, State, Name string }
 
 // List calls fn for every task that matches the filter, until fn returns an error.
 func (c *Client) List(ctx context.Context, filter Filter, fn func(Task) error) error {
 	query := url.Values{}
-	for name, value := range map[string]string{"tag": filter.Tag, "state": filter.State, "name": filter.Name, "upstream": filter.Upstream} {
+	for name, value := range map[string]string{"tag": filter.Tag, "state": filter.State, "name": filter.Name} {
 		if value != "" {
 			query.Set(name, value)
 		}

@@ -58,7 +58,6 @@ func TestGetAndPutKeepAfter(t *testing.T) {
 	equal(t, []any{task.Schedule, task.After}, []any{"@after", []string{"dump"}})
 	_, result, err := nodes.Put(ctx, "upload", task.NewTask)
 	equal(t, must(result, err), "unchanged")
-	equal(t, listKeys(Filter{Upstream: "dump"}), []string{"upload"})
 	task = must(nodes.Update(ctx, task.ID, Changes{"after": nil, "schedule": distantCron}))
 	equal(t, task.Warnings, []string{`the task no longer runs after "dump"`})
 	// Older nodes reject the field.
