@@ -47,7 +47,7 @@ type Execution struct {
 // UpstreamRun is the matching run of one key in After. The fields that identify it are zero if there is none, or it is not retained.
 type UpstreamRun struct {
 	Key         string `json:"key"`
-	State       string `json:"state"` // "pending", "succeeded", "failed" or "missed".
+	State       string `json:"state"` // "pending", "succeeded", "failed", "missed" or "blocked".
 	ExecutionID string `json:"execution_id"`
 	TaskID      string `json:"task_id"`
 	Run         int    `json:"run"`

@@ -43,6 +43,7 @@ describe('a chain of three tasks', () => {
       'dump failed',
       'upload blocked',
     ]);
+    assert.equal((await runs('prune'))[0].upstream[0].state, 'blocked');
     statuses.dump = 204;
     await client().retry((await runs('dump'))[0]);
     await advance('01T09:01');

@@ -175,7 +175,7 @@ class _Result(TypedDict, total=False):
 
 class _UpstreamRun(TypedDict):
     key: str
-    state: Literal["pending", "succeeded", "failed", "missed"]
+    state: Literal["pending", "succeeded", "failed", "missed", "blocked"]
     execution_id: str | None  # The matching run. None if there is none, or it is not retained.
     task_id: str | None
     run: int | None

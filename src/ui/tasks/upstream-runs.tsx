@@ -9,7 +9,12 @@ import { UpstreamAdvice } from './upstream-advice.tsx';
 import { useUpstreamTask } from './upstream-task.ts';
 import { awaitsUpstream, listUnmetUpstream, type UpstreamRun } from './upstream-wait.ts';
 
-const TONES: Readonly<Record<string, 'good' | 'bad' | 'warn'>> = { succeeded: 'good', failed: 'bad', missed: 'warn' };
+const TONES: Readonly<Record<string, 'good' | 'bad' | 'warn'>> = {
+  succeeded: 'good',
+  failed: 'bad',
+  missed: 'warn',
+  blocked: 'warn',
+};
 
 interface UpstreamRunsProps {
   readonly client: ApiClient;

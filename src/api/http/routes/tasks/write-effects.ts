@@ -54,8 +54,11 @@ export async function addActionEffects(
   task: Task,
   action: UpstreamAction,
 ): Promise<ApiResponse<TaskJson>> {
-  const effects = toWarningsField(await findDependentsWarnings(task, action, context));
-  return { ...response, body: appendMembers(taskSchema, response.body, effects) };
+  return addWarnings(response, await findDependentsWarnings(task, action, context));
+}
+
+export function addWarnings(response: ApiResponse<TaskJson>, warnings: readonly string[]): ApiResponse<TaskJson> {
+  return { ...response, body: appendMembers(taskSchema, response.body, toWarningsField(warnings)) };
 }
 
 export const toWarningsField = (warnings: readonly string[]): Pick<WriteEffects, 'warnings'> =>
