@@ -22,6 +22,7 @@ const KIND_FILTERS: readonly TaskFilter[] = [
   { excludesFinished: true },
   { excludesOtherNamespaces: true },
   { group: 'customer' },
+  { upstream: 'dump' },
   { calendar: 'holidays' },
   { calendar: 'mail/holidays' },
   { calendar: 'holidays', tag: 'ops' },
@@ -82,6 +83,7 @@ export async function querySummaries(
   results['failing runs'] = new Set(await reads.failingOf(taskIds));
   results['failing sample'] = new Set(await reads.sampleFailing(ALL));
   results.overdue = await reads.missedDeadlines(ALL);
+  results.blocked = await reads.blockedTasks(ALL);
   results.namespaces = await reads.listNamespaces(ALL);
   const targets = await reads.countRunsByTarget([...known.executions.values()]);
   results.targets = ungroup(targets.map(({ target, runs }) => [[target.namespace, target.callback.url], runs]));

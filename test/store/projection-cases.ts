@@ -47,6 +47,21 @@ const missDeadline: Step = (given) => {
 const preclaim: Step = (given) => assert.ok(given.claim(1_000));
 const skipRun: Step = (given) => assert.ok(given.after(2 * MISFIRE_AFTER_MS).skipMissedRun(1));
 const skipDueTimes: Step = (given) => assert.ok(given.after(2 * MISFIRE_AFTER_MS).skipDueTimes());
+const block: Step = (given) => {
+  const { taskId, nowMs } = given.after(1_000);
+  const events = [
+    {
+      type: 'ExecutionOpened',
+      taskId,
+      run: 1,
+      executionId: `${taskId}-${nowMs}`,
+      scheduledAtMs: nowMs,
+      nextAtMs: nowMs + 1_000,
+    },
+    { type: 'UpstreamChecked', taskId, run: 1, upstream: [{ key: 'dump', state: 'failed' }] },
+  ] as const;
+  given.apply({ requires: [], events, by: 'test' });
+};
 
 const succeed = end(responseOutcome(200));
 const fail = end(responseOutcome(500));
@@ -64,6 +79,7 @@ interface Condition {
 }
 
 const PRECLAIMED_KINDS = ['schedule', 'HTTP task with a key', 'notification'];
+const DEPENDENT = { kinds: ['schedule'], fields: { after: ['dump'] } };
 const AT_MOST_ONCE = { delivery: 'at_most_once' } as const;
 
 const CONDITIONS: Readonly<Record<string, Condition>> = {
@@ -101,6 +117,9 @@ const CONDITIONS: Readonly<Record<string, Condition>> = {
     runs: ['skipped'],
   },
   missed: { fields: { misfire: 'skip' }, steps: [skipDueTimes], runs: [] },
+  dependent: { ...DEPENDENT, steps: [], runs: [] },
+  blocked: { ...DEPENDENT, steps: [block], runs: ['waiting'] },
+  'paused while blocked': { ...DEPENDENT, steps: [block, change('PauseTask')], runs: ['waiting'] },
 };
 
 interface TaskCase {

@@ -49,6 +49,7 @@ async function populate(namespace, count) {
     startedAtMs: clock.nowMs(),
     endedAtMs: clock.nowMs(),
   });
+  await create('dependent', { after: ['running'] });
   const cancelled = await create('cancelled');
   await node.submit({ type: 'CancelTask', taskId: cancelled, version: null }, by);
   endedIds.set(namespace, cancelled);
@@ -91,6 +92,7 @@ function aimAt(namespace, taskId) {
     taskSummary: taskId,
     tasks: list,
     taskSummaries: list,
+    dependentTasks: { filter: { namespace, upstream: 'running' }, limit: 10 },
     wholeTasks: { filter: {}, tasks: [summaries.get(taskId)] },
     occurrences: { taskId },
     failingTasks: list,

@@ -84,6 +84,10 @@ describe('the queries for every kind of task in every condition', () => {
     ]);
   });
 
+  test('a paused task does not count as blocked by its upstream task', async () => {
+    assert.deepEqual(distinct(await projection.blockedTasks(cases.size), 'condition'), ['blocked']);
+  });
+
   test('a success or a cancellation ends a missed deadline', async () => {
     const taskIds = await projection.missedDeadlines(cases.size);
     const schedules = taskIds.filter((taskId) => cases.get(taskId)?.kind === 'schedule');
