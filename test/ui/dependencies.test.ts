@@ -82,7 +82,7 @@ test('the timeline and the table of runs attribute the time before the release t
   assert.deepEqual(summarizeWait(RELEASED, 60_000), { durationMs: 40_000, cause, isPartlyExplained: false });
 });
 
-test('a list tells a run that waits for upstream tasks from one that is retried', () => {
+test('a list distinguishes a run that waits for upstream tasks from one that is retried', () => {
   const summary = {
     id: 'e',
     state: 'waiting',
@@ -130,7 +130,7 @@ test('a trace shows the wait, and a release that replaces another run is no canc
   assert.equal(describe(waiting, replaced, { ...checked, isReleased: true }), 'UpstreamChecked: released');
 });
 
-test('the event feed tells a release from a check', () => {
+test('the event feed distinguishes a release from a check', () => {
   const event = { id: '1', kind: 'UpstreamChecked', run: 2 };
   assert.match(describeEvent({ ...event, released: true }).label, /^run 2 was released/);
   assert.doesNotMatch(describeEvent({ ...event, released: false }).label, /released/);

@@ -41,7 +41,7 @@ export function findUpstreamWarning(
   }
   const hasRun = upstream.lastSuccessMs !== undefined || upstream.openRuns.length > 0;
   if (hasRun || nextNominalMs(upstream, nowMs, planner) <= nextNominalMs(task, nowMs, planner)) return null;
-  return `${key} has no successful run yet, and is not due before this task, whose first run will be blocked: run ${key} once by hand`;
+  return `${key} has no successful run yet, and is not due before this task, whose first run will be blocked: start a manual run of ${key}`;
 }
 
 /** Returns how soon after `atMs` the upstream task is due, if that is shortly afterwards and it is due no more often. */

@@ -192,7 +192,7 @@ export class LinkWorkload {
     if (running.length === 0) return;
     const host = this.#random.pick(running);
     this.counts.commands += 1;
-    // The checkers tell a forced run and the conflicts of one request by this name.
+    // The checkers identify a forced run and the conflicts of one request by this name.
     const by = `${action.replace(' ', '_')}-${this.counts.commands}`;
     host.process?.node.submit(command, { by }).then(
       (outcome) => {
