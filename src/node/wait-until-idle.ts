@@ -1,12 +1,12 @@
 import { lastDuePositionAt } from '../store/state/positions.ts';
 import type { Dispatcher } from './delivery/dispatcher.ts';
 import type { ResultHandler } from './delivery/result-handler.ts';
-import type { OutageNotifier } from './leader/outage-notifier.ts';
-import type { Retention } from './leader/retention.ts';
+import type { OutageNotifier } from './leader/alerts/outage-notifier.ts';
+import type { StallMonitor } from './leader/alerts/stall-monitor.ts';
+import type { SuccessMonitor } from './leader/alerts/success-monitor.ts';
+import type { Retention } from './leader/retention/retention.ts';
 import type { ServiceRunner } from './leader/service-runner.ts';
-import type { StallMonitor } from './leader/stall-monitor.ts';
-import type { SuccessMonitor } from './leader/success-monitor.ts';
-import type { UpstreamMonitor } from './leader/upstream-monitor.ts';
+import type { UpstreamMonitor } from './leader/upstream/upstream-monitor.ts';
 import type { NodeContext } from './replication/node-context.ts';
 import type { Scheduler } from './scheduler/scheduler.ts';
 

@@ -19,7 +19,7 @@ import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { DAY_MS } from '../../lib/base/time-units.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { createSecretStore, parseSigningKeys } from '../../node/delivery/validate-callback.ts';
-import { CERTIFICATE_WARNING_MS } from '../../node/leader/problem-checks.ts';
+import { CERTIFICATE_WARNING_MS } from '../../node/leader/alerts/problem-checks.ts';
 import { testDestination } from '../../node/recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
 import { detectSqliteVersion } from '../../node/recovery/offline-commands.ts';

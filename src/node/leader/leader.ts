@@ -14,10 +14,10 @@ import { formatHolderKey } from '../scheduler/limiters/claim-holders.ts';
 import { FAILOVER_GRACE_MS, NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { HolderStatus } from '../scheduler/sender-pool.ts';
+import { SUCCESS_MONITOR_NAME } from './alerts/success-monitor.ts';
 import { adoptOpenClaims, reclaimLostClaims } from './failover.ts';
 import { LOST_CLAIMS_POLL_INTERVAL_MS } from './limits.ts';
 import { type LeaderService, type NextDelayMs, ServiceRunner } from './service-runner.ts';
-import { SUCCESS_MONITOR_NAME } from './success-monitor.ts';
 
 export interface LeaderOptions
   extends Pick<NodeContext, 'identity' | 'projection' | 'replica' | 'clock' | 'machineHost' | 'failed'> {

@@ -17,7 +17,7 @@ import {
   splitSecretLines,
 } from '../../node/delivery/http/credentials/secret-text.ts';
 import { toSecretEnvVarName } from '../../node/delivery/validate-callback.ts';
-import { CERTIFICATE_WARNING_MS } from '../../node/leader/problem-checks.ts';
+import { CERTIFICATE_WARNING_MS } from '../../node/leader/alerts/problem-checks.ts';
 import { readSmallTextFile, SMALL_FILE_BYTES_MAX } from '../config/read-text-file.ts';
 import { type CredentialEntry, parseCredentialsFile } from './credentials-file.ts';
 import { listSecretFiles } from './secret-files.ts';

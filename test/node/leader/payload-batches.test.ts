@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/lib/base/clock.ts';
+import { SuccessMonitor } from '../../../src/node/leader/alerts/success-monitor.ts';
 import { reclaimLostClaims } from '../../../src/node/leader/failover.ts';
 import { Replanner } from '../../../src/node/leader/replanner.ts';
-import { createRetention } from '../../../src/node/leader/retention.ts';
-import { SuccessMonitor } from '../../../src/node/leader/success-monitor.ts';
+import { createRetention } from '../../../src/node/leader/retention/retention.ts';
 import type { ProposalCallback } from '../../../src/node/replication/proposal-queue.ts';
 import type { Replica } from '../../../src/node/replication/replica.ts';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';

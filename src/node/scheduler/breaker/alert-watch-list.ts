@@ -28,7 +28,7 @@ export interface NotifiableWaitingRun {
 
 /**
  * Lists the waiting runs that may need an alert. A run that waits for its target has not failed, so nothing else would
- * notify its owner. `src/node/leader/outage-notifier.ts` reads the list, and sends the alerts.
+ * notify its owner. `src/node/leader/alerts/outage-notifier.ts` reads the list, and sends the alerts.
  */
 export class AlertWatchList {
   /** When the leader next checks a recurring task for a stalled run (`leader/stall-monitor.ts`). */

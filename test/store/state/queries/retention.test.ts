@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { RunPruner } from '../../../../src/node/leader/retention.ts';
+import { RunPruner } from '../../../../src/node/leader/retention/retention.ts';
 import {
   PRUNE_SCAN_TASKS_MAX,
   RUNS_PER_RESPONSE_MAX,

@@ -1,0 +1,103 @@
+import { featureLevelOf } from '../../../raft/membership.ts';
+import { destinationOf } from '../../../tasks/callbacks/destination.ts';
+import { isJobPaused, jobsResumedAtMs } from '../../../tasks/cluster/settings.ts';
+import type { Execution } from '../../../tasks/execution.ts';
+import { FEATURE_LEVELS } from '../../../tasks/log/entry-version.ts';
+import { findFirstStall, mayAlertOnStall, type Stall } from '../../../tasks/notifications/stalled-runs.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
+import type { NotificationAppender } from '../../delivery/outcome-deciders.ts';
+import type { NodeContext } from '../../replication/node-context.ts';
+import { proposeAsync } from '../../replication/proposal-queue.ts';
+import type { TargetHealthTracker } from '../../scheduler/breaker/target-health.ts';
+import { STALL_CHECK_DELAY_MS } from '../../scheduler/limits.ts';
+import type { PositionTimers } from '../../scheduler/queues/position-timers.ts';
+import { STALL_CHECK_PAGE_SIZE, STALL_CHECK_POSTPONE_MS } from '../limits.ts';
+import { splitByStoredBodies } from '../payload-batches.ts';
+import type { LeaderService } from '../service-runner.ts';
+
+interface StallMonitorOptions extends Pick<NodeContext, 'projection' | 'replica' | 'clock' | 'meta'> {
+  readonly appendNotifications: NotificationAppender;
+  readonly health: Pick<TargetHealthTracker, 'breakerOf'>;
+  /** When to check each task. The scheduler adds a task whenever one of its runs fails, is held or is replaced. */
+  readonly checks: PositionTimers;
+}
+
+/**
+ * Leader service that alerts when the run of a recurring task has stalled (`stalled-runs.ts`). Each check reads the
+ * replicated state, so a failover neither restarts the hour nor repeats the alert.
+ */
+export class StallMonitor implements LeaderService {
+  readonly name = 'stall-monitor';
+  readonly intervalMs = Number.POSITIVE_INFINITY;
+  readonly #options: StallMonitorOptions;
+
+  constructor(options: StallMonitorOptions) {
+    this.#options = options;
+  }
+
+  /** The time of the next check, by the wall clock. */
+  get nextAtMs(): number {
+    return this.#options.checks.nextAtMs;
+  }
+
+  isDue(): boolean {
+    const { checks, clock } = this.#options;
+    return checks.nextAtMs <= clock.nowMs();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { projection, checks, clock } = this.#options;
+    const due = checks.takeDue(clock.nowMs(), STALL_CHECK_PAGE_SIZE);
+    for (const batch of await splitByStoredBodies(projection, due, ({ taskId }) => taskId))
+      await Promise.all(
+        batch.map(async (position) => {
+          const againAtMs = await this.#check(position.taskId, signal);
+          if (againAtMs !== null && !signal.aborted) checks.set(position, againAtMs);
+        }),
+      );
+  }
+
+  /** Alerts if the task has a stalled run. Returns when to check it again, or null if there is no reason to. */
+  async #check(taskId: TaskId, signal: AbortSignal): Promise<number | null> {
+    const { projection, replica, clock, appendNotifications } = this.#options;
+    const task = await projection.readTaskSummary(taskId);
+    if (task === undefined || !mayAlertOnStall(task)) return null;
+    const runs = await Promise.all(task.openRuns.map((run) => projection.readExecution(taskId, run)));
+    const lastFailedRun = task.failureStreak && (await projection.readExecution(taskId, task.failureStreak.lastRun));
+    const stall = signal.aborted
+      ? null
+      : this.#findStall(
+          task,
+          runs.filter((run) => run !== undefined),
+          lastFailedRun,
+        );
+    if (stall === null) return null;
+    if (stall.atMs > clock.nowMs()) return stall.atMs;
+    if (this.#mustPostpone(task)) return clock.nowMs() + STALL_CHECK_POSTPONE_MS;
+    const alert = appendNotifications(stall.decision, task, stall.run);
+    // The task has no URL to notify.
+    if (alert === stall.decision) return null;
+    const { kind } = await proposeAsync(replica, alert);
+    return kind === 'applied' ? null : clock.nowMs() + STALL_CHECK_DELAY_MS;
+  }
+
+  #findStall(task: TaskSummary, openRuns: readonly Execution[], lastFailedRun: Execution | undefined): Stall | null {
+    const { health, meta } = this.#options;
+    const breaker = health.breakerOf(task.definition);
+    const { app, job } = destinationOf(task.definition);
+    return findFirstStall(task, {
+      openRuns,
+      lastFailedRun,
+      outage: breaker?.state === 'down' ? breaker : null,
+      resumedAtMs: jobsResumedAtMs(meta(), job?.app ?? app),
+    });
+  }
+
+  #mustPostpone({ definition }: TaskSummary): boolean {
+    const { meta, replica } = this.#options;
+    const { job } = destinationOf(definition);
+    if (featureLevelOf(replica.core.configuration) < FEATURE_LEVELS.stallAlerts) return true;
+    return meta().schedulingPaused === true || (job !== null && isJobPaused(meta(), job.app, job.name));
+  }
+}
