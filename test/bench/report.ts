@@ -2,7 +2,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { encodeIdempotencyRecord } from '../../src/store/state/rows.ts';
+import { encodeIdempotencyRecord } from '../../src/store/state/rows/rows.ts';
 import { openSink } from '../faults/sink.ts';
 import { START_MS } from '../tasks/scenario.ts';
 import { median, startNode } from './measuring.ts';

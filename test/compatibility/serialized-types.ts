@@ -8,7 +8,7 @@ import type { GuardRecord } from '../../src/store/log/guard-file.ts';
 import type { LastIncluded } from '../../src/store/log/log-store.ts';
 import type { BackupRecord } from '../../src/store/repair/backup-file.ts';
 import type { SnapshotMetadata } from '../../src/store/snapshots/snapshot-reader.ts';
-import type { ProjectionCounts } from '../../src/store/state/rows.ts';
+import type { ProjectionCounts } from '../../src/store/state/rows/rows.ts';
 import type { IdempotencyRecord, StateMeta } from '../../src/tasks/entities.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { EntryContent } from '../../src/tasks/log/entry.ts';

@@ -1,7 +1,7 @@
 import type Database from 'better-sqlite3';
-import { hashRow, type RowKind, sumHashes } from '../../src/store/state/entity-hash.ts';
 import { openStateFile, readStateFileMetadata, writeStateFileMetadata } from '../../src/store/state/projection-file.ts';
-import { formatRunKey } from '../../src/store/state/rows.ts';
+import { hashRow, type RowKind, sumHashes } from '../../src/store/state/rows/entity-hash.ts';
+import { formatRunKey } from '../../src/store/state/rows/rows.ts';
 import type { TaskId } from '../../src/tasks/task.ts';
 
 /** The tables with rows of a successful one-time task, and their column with its id. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { formatHash, hashRow, sumHashes } from '../../src/store/state/entity-hash.ts';
 import { compareByCodePoint, compareTaskIds } from '../../src/store/state/positions.ts';
+import { formatHash, hashRow, sumHashes } from '../../src/store/state/rows/entity-hash.ts';
 import {
   decodeExecution,
   decodeIdempotencyRecord,
@@ -15,7 +15,7 @@ import {
   encodeTaskStatus,
   formatRunKey,
   parseRunKey,
-} from '../../src/store/state/rows.ts';
+} from '../../src/store/state/rows/rows.ts';
 import type { StateMeta } from '../../src/tasks/entities.ts';
 import type { Execution, ExecutionId } from '../../src/tasks/execution.ts';
 import { applyEntry } from '../../src/tasks/log/entry.ts';

@@ -1,6 +1,6 @@
 import { writeSync } from 'node:fs';
-import { ExecutionParts } from '../../src/store/state/execution-parts.ts';
 import { openStateFile, raiseStateFileFormat } from '../../src/store/state/projection-file.ts';
+import { ExecutionParts } from '../../src/store/state/rows/execution-parts.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { createLogAtLevel } from './large-runs.ts';

@@ -1,7 +1,7 @@
-import { DOCUMENT_SQL } from '../../src/store/state/execution-parts.ts';
 import { openStateFileReadOnly } from '../../src/store/state/projection-file.ts';
-import { createRowVerifier } from '../../src/store/state/row-reader.ts';
-import { decodeExecution, decodeIdempotencyRecord, decodeTask, formatRunKey } from '../../src/store/state/rows.ts';
+import { DOCUMENT_SQL } from '../../src/store/state/rows/execution-parts.ts';
+import { createRowVerifier } from '../../src/store/state/rows/row-reader.ts';
+import { decodeExecution, decodeIdempotencyRecord, decodeTask, formatRunKey } from '../../src/store/state/rows/rows.ts';
 import type { IdempotencyRecord } from '../../src/tasks/entities.ts';
 import type { Execution } from '../../src/tasks/execution.ts';
 import type { Task, TaskId } from '../../src/tasks/task.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CALLBACK_ERROR_CODES } from '../../src/node/delivery/http/callback.ts';
-import { decodeExecution, encodeExecution } from '../../src/store/state/rows.ts';
+import { decodeExecution, encodeExecution } from '../../src/store/state/rows/rows.ts';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import { causeOfStoredAttempt, TOKEN_OUTAGE_PREFIX } from '../../src/tasks/retries/token-outage.ts';
 import { isTimeoutError } from '../../src/tasks/runs/attempt-errors.ts';

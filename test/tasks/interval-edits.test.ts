@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner as planner } from '../../src/node/scheduler/schedule-planner.ts';
-import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
+import { encodeTaskDefinition } from '../../src/store/state/rows/rows.ts';
 import type { TaskChanges } from '../../src/tasks/decide/command.ts';
 import { definitionToDraft } from '../../src/tasks/decide/decide.ts';
 import { planPut } from '../../src/tasks/decide/put.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
+import { encodeTaskDefinition } from '../../src/store/state/rows/rows.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../src/tasks/log/entry-version.ts';
 import { addNotifications } from '../../src/tasks/notifications/notification.ts';

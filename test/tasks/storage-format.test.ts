@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
-import { encodeTaskDefinition } from '../../src/store/state/rows.ts';
+import { encodeTaskDefinition } from '../../src/store/state/rows/rows.ts';
 import type { TaskChanges, TaskDraft } from '../../src/tasks/decide/command.ts';
 import { decideChange, decideCreate } from '../../src/tasks/decide/decide.ts';
 import { applyEntry, type LogDecision } from '../../src/tasks/log/entry.ts';

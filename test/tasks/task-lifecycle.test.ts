@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
-import { decodeTask, encodeTaskDefinition, encodeTaskStatus } from '../../src/store/state/rows.ts';
+import { decodeTask, encodeTaskDefinition, encodeTaskStatus } from '../../src/store/state/rows/rows.ts';
 import type { TaskDraft } from '../../src/tasks/decide/command.ts';
 import { decideChange } from '../../src/tasks/decide/decide.ts';
 import { INSTANT_PAST_MAX_MS, OPEN_RUNS_MAX } from '../../src/tasks/limits.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decodeTask, encodeTaskDefinition, encodeTaskStatus } from '../../src/store/state/rows.ts';
+import { decodeTask, encodeTaskDefinition, encodeTaskStatus } from '../../src/store/state/rows/rows.ts';
 import type { TaskChanges, TaskDraft } from '../../src/tasks/decide/command.ts';
 import { applyFeatureGates } from '../../src/tasks/decide/feature-gates.ts';
 import { decodeEntry, encodeEntry } from '../../src/tasks/log/entry-codec.ts';

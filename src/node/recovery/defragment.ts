@@ -14,7 +14,7 @@ import {
   vacuumStateFile,
 } from '../../store/state/projection-file.ts';
 import { recomputeStateHash } from '../../store/state/projection-verify.ts';
-import { decodeMeta } from '../../store/state/rows.ts';
+import { decodeMeta } from '../../store/state/rows/rows.ts';
 import { groupPaths, identityPaths } from '../../store/store-layout.ts';
 import { isRunConversionComplete } from '../../tasks/retention/run-conversion.ts';
 

@@ -1,6 +1,6 @@
 import type { StateMeta } from '../../tasks/entities.ts';
-import { formatHash, hashRow } from '../state/entity-hash.ts';
-import { encodeMeta } from '../state/rows.ts';
+import { formatHash, hashRow } from '../state/rows/entity-hash.ts';
+import { encodeMeta } from '../state/rows/rows.ts';
 
 /**
  * Checksums for the parts of the settings row, stored in the record of a backup. The state hash only shows that

@@ -12,10 +12,10 @@ import { baseToLogTail, EMPTY_LOG_BASE, snapshotToLogBase } from '../log/log-row
 import { createLogFile } from '../log/sqlite-log-file.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
 import { copySparseFile } from '../sparse-file.ts';
-import { formatHash, hashRow, sumHashes } from '../state/entity-hash.ts';
 import { enableWalInHeader } from '../state/projection-copy.ts';
 import { readStateFileMetadata } from '../state/projection-file.ts';
-import { decodeMeta, encodeMeta } from '../state/rows.ts';
+import { formatHash, hashRow, sumHashes } from '../state/rows/entity-hash.ts';
+import { decodeMeta, encodeMeta } from '../state/rows/rows.ts';
 import { groupPaths } from '../store-layout.ts';
 import { type BackupRecord, removeBackupRecord, verifyBackup } from './backup-file.ts';
 

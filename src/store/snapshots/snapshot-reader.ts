@@ -1,8 +1,8 @@
 import type { LogIndex } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
-import { formatHash } from '../state/entity-hash.ts';
 import { openStateFileReadOnly, readStateFileMetadata } from '../state/projection-file.ts';
-import { decodeMeta } from '../state/rows.ts';
+import { formatHash } from '../state/rows/entity-hash.ts';
+import { decodeMeta } from '../state/rows/rows.ts';
 
 /** The metadata of a copy of the projection (see `Projection.copyTo`), or of the state.db of a stopped node. */
 export interface SnapshotMetadata {

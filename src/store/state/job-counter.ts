@@ -1,6 +1,6 @@
 import { jobTypeUrlOf } from '../../tasks/callbacks/destination.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import type { TaskTarget } from './task-target.ts';
+import type { TaskTarget } from './rows/task-target.ts';
 import { isCovered, type NamespaceCount } from './task-usage.ts';
 
 const JOB_TYPES_PER_NAMESPACE_MAX = 1_000;

@@ -6,10 +6,10 @@ import type { Execution } from '../../tasks/execution.ts';
 import type { EntityRef } from '../../tasks/log/entry.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
+import type { KeyFilter } from './indexes/key-filter.ts';
 import { JobCounter } from './job-counter.ts';
-import type { KeyFilter } from './key-filter.ts';
 import { compareTaskIds } from './positions.ts';
-import { formatRunKey, type ProjectionCounts } from './rows.ts';
+import { formatRunKey, type ProjectionCounts } from './rows/rows.ts';
 import { UnfinishedTaskCounter } from './task-usage.ts';
 
 interface ExecutionChangeInfo {

@@ -1,5 +1,5 @@
 import { SUMMARIZED_BODY_CHARS_MIN } from '../../tasks/task-summary.ts';
-import { caseFoldAscii } from './row-columns.ts';
+import { caseFoldAscii } from './rows/row-columns.ts';
 
 /** The characters that common JSON encoders escape, although JSON does not require it. */
 const OPTIONAL_ESCAPES = [

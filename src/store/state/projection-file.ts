@@ -5,16 +5,16 @@ import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { makeDirectoryDurably, syncDirectory } from '../durable-file.ts';
 import { type LastIncluded, parseLastIncluded, StorageRefused } from '../log/log-store.ts';
 import { newerFormatError } from '../store-format.ts';
-import { DERIVED_TABLES, rebuildStaleDerivedTables } from './derived-tables.ts';
-import { formatHash, hashRow } from './entity-hash.ts';
-import { EXECUTION_INDEX_MARKER } from './execution-index.ts';
-import { EXECUTION_PARTS_TABLE, ExecutionParts, SPLIT_RUNS_FORMAT } from './execution-parts.ts';
-import { FINISHED_JOBS_BACKFILL_MARKER } from './finished-job-index.ts';
-import { FAILED_TASKS, LISTED_TASKS, RECURRING_TASKS } from './listed-tasks.ts';
+import { DERIVED_TABLES, rebuildStaleDerivedTables } from './indexes/derived-tables.ts';
+import { EXECUTION_INDEX_MARKER } from './indexes/execution-index.ts';
+import { FINISHED_JOBS_BACKFILL_MARKER } from './indexes/finished-job-index.ts';
+import { FAILED_TASKS, LISTED_TASKS, RECURRING_TASKS } from './indexes/listed-tasks.ts';
+import { TASK_SUMMARIES_MARKER, TASK_SUMMARIES_SCHEMA } from './indexes/task-summaries.ts';
 import { READ_ONLY_CACHE_KIB, SQLITE_CACHE_KIB, WAL_RETAINED_BYTES_MAX } from './projection-limits.ts';
 import { updatePrunableIndex } from './queries/retention.ts';
-import { decodeMeta, EMPTY_COUNTS, encodeMeta, INITIAL_STATE_META, type ProjectionCounts } from './rows.ts';
-import { TASK_SUMMARIES_MARKER, TASK_SUMMARIES_SCHEMA } from './task-summaries.ts';
+import { formatHash, hashRow } from './rows/entity-hash.ts';
+import { EXECUTION_PARTS_TABLE, ExecutionParts, SPLIT_RUNS_FORMAT } from './rows/execution-parts.ts';
+import { decodeMeta, EMPTY_COUNTS, encodeMeta, INITIAL_STATE_META, type ProjectionCounts } from './rows/rows.ts';
 
 /**
  * The newest format version of state.db. It is raised when older xcron versions cannot read what a newer one writes. A

@@ -22,8 +22,8 @@ import {
   OVERLAY_FLUSH_THRESHOLD_BYTES,
 } from './projection-limits.ts';
 import type { CreatedTasks, FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
-import { toExecutionRow, toTaskRow } from './row-columns.ts';
-import { encodeIdempotencyRecord, encodeMeta, type ProjectionCounts, parseRunKey } from './rows.ts';
+import { toExecutionRow, toTaskRow } from './rows/row-columns.ts';
+import { encodeIdempotencyRecord, encodeMeta, type ProjectionCounts, parseRunKey } from './rows/rows.ts';
 
 /**
  * Write-behind flushing of the projection: overlay → flushing → file.

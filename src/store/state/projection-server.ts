@@ -2,11 +2,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import Database from 'better-sqlite3';
 import { StorageFailed, StorageRefused } from '../log/log-store.ts';
-import { formatHash } from './entity-hash.ts';
-import { ExecutionIndex } from './execution-index.ts';
-import { ExecutionParts } from './execution-parts.ts';
-import { FinishedJobIndex } from './finished-job-index.ts';
-import { FAILED_TASKS, LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from './listed-tasks.ts';
+import { ExecutionIndex } from './indexes/execution-index.ts';
+import { FinishedJobIndex } from './indexes/finished-job-index.ts';
+import { FAILED_TASKS, LISTED_TASKS, ListedTaskIndex, RECURRING_TASKS } from './indexes/listed-tasks.ts';
+import { TaskSummaryTable } from './indexes/task-summaries.ts';
 import { createStateCopier, enableWalInHeader, replaceStateFile } from './projection-copy.ts';
 import {
   corruptProjectionError,
@@ -26,8 +25,9 @@ import type {
 } from './projection-protocol.ts';
 import { createProjectionWrites } from './projection-writes.ts';
 import { prepareQueries } from './queries/catalog.ts';
-import { prepareFetch, prepareKeyScan } from './row-reader.ts';
-import { TaskSummaryTable } from './task-summaries.ts';
+import { formatHash } from './rows/entity-hash.ts';
+import { ExecutionParts } from './rows/execution-parts.ts';
+import { prepareFetch, prepareKeyScan } from './rows/row-reader.ts';
 
 /**
  * The RPC server in the projection worker, which is the only thread that opens state.db. It responds to requests in

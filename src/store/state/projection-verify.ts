@@ -8,13 +8,11 @@ import type { Execution } from '../../tasks/execution.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
-import { isCompactRun, readCompactOutcome } from './compact-run.ts';
-import { MISSED_RUNS_TABLE } from './derived-tables.ts';
-import { formatHash, hashRow, type RowKind, sumHashes } from './entity-hash.ts';
-import { isExecutionIndexIntact } from './execution-index.ts';
-import { DOCUMENT_SQL } from './execution-parts.ts';
-import { hasKey, prepareKeyLookupCheck } from './key-tags.ts';
-import { isTableComplete, LISTED_TASKS, RECURRING_TASKS } from './listed-tasks.ts';
+import { MISSED_RUNS_TABLE } from './indexes/derived-tables.ts';
+import { isExecutionIndexIntact } from './indexes/execution-index.ts';
+import { hasKey, prepareKeyLookupCheck } from './indexes/key-tags.ts';
+import { isTableComplete, LISTED_TASKS, RECURRING_TASKS } from './indexes/listed-tasks.ts';
+import { hasWrongSummary } from './indexes/task-summaries.ts';
 import { PROJECTION_WORKER_URL } from './projection-client.ts';
 import {
   corruptProjectionError,
@@ -24,6 +22,9 @@ import {
 } from './projection-file.ts';
 import { WORKER_YOUNG_GENERATION_MIB } from './projection-limits.ts';
 import { extractScheduleJson } from './queries/due.ts';
+import { isCompactRun, readCompactOutcome } from './rows/compact-run.ts';
+import { formatHash, hashRow, type RowKind, sumHashes } from './rows/entity-hash.ts';
+import { DOCUMENT_SQL } from './rows/execution-parts.ts';
 import {
   buildIndexTags,
   caseFoldName,
@@ -34,9 +35,14 @@ import {
   listMissedDueTimes,
   toStateColumn,
   toTaskLabels,
-} from './row-columns.ts';
-import { decodeExecution, decodeIdempotencyRecord, decodeTask, type ProjectionCounts, parseRunKey } from './rows.ts';
-import { hasWrongSummary } from './task-summaries.ts';
+} from './rows/row-columns.ts';
+import {
+  decodeExecution,
+  decodeIdempotencyRecord,
+  decodeTask,
+  type ProjectionCounts,
+  parseRunKey,
+} from './rows/rows.ts';
 
 interface StateVerification {
   readonly appliedIndex: LogIndex;

@@ -3,13 +3,16 @@ import { invariant } from '../../lib/base/invariant.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { decodeCreatedTasks } from '../../tasks/log/entry-codec.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
-import { createFailingTasksWriter, createMissedDeadlinesWriter, createMissedRunsWriter } from './derived-tables.ts';
-import { hashRow, sumHashes } from './entity-hash.ts';
-import { type ExecutionIndex, SCHEDULED_AT_SQL } from './execution-index.ts';
-import { DOCUMENT_SQL, type ExecutionParts, IS_SPLIT_SQL } from './execution-parts.ts';
-import type { FinishedJobIndex } from './finished-job-index.ts';
-import { KeyTagWriter, REPLACES_TAG_SQL } from './key-tags.ts';
-import type { ListedTaskIndex } from './listed-tasks.ts';
+import {
+  createFailingTasksWriter,
+  createMissedDeadlinesWriter,
+  createMissedRunsWriter,
+} from './indexes/derived-tables.ts';
+import { type ExecutionIndex, SCHEDULED_AT_SQL } from './indexes/execution-index.ts';
+import type { FinishedJobIndex } from './indexes/finished-job-index.ts';
+import { KeyTagWriter, REPLACES_TAG_SQL } from './indexes/key-tags.ts';
+import type { ListedTaskIndex } from './indexes/listed-tasks.ts';
+import type { TaskSummaryTable } from './indexes/task-summaries.ts';
 import { compareTaskIds, type RunRef } from './positions.ts';
 import { raiseStateFileFormat, type StateFileMetadata, writeStateFileMetadata } from './projection-file.ts';
 import { SEARCH_ROWS_MAX } from './projection-limits.ts';
@@ -23,9 +26,18 @@ import type {
   WorkerRequest,
 } from './projection-protocol.ts';
 import { updatePrunableIndex } from './queries/retention.ts';
-import { createRowBatch } from './row-batch.ts';
-import { buildIndexTags, caseFoldName, getSearchableName, hasLabels, toTaskLabels, toTaskRow } from './row-columns.ts';
-import { createRowVerifier } from './row-reader.ts';
+import { hashRow, sumHashes } from './rows/entity-hash.ts';
+import { DOCUMENT_SQL, type ExecutionParts, IS_SPLIT_SQL } from './rows/execution-parts.ts';
+import { createRowBatch } from './rows/row-batch.ts';
+import {
+  buildIndexTags,
+  caseFoldName,
+  getSearchableName,
+  hasLabels,
+  toTaskLabels,
+  toTaskRow,
+} from './rows/row-columns.ts';
+import { createRowVerifier } from './rows/row-reader.ts';
 import {
   countsAsHistory,
   decodeIdempotencyRecord,
@@ -33,9 +45,8 @@ import {
   encodeTaskDefinition,
   formatRunKey,
   INITIAL_STATE_META,
-} from './rows.ts';
-import { prepareRunConversion } from './run-conversion.ts';
-import type { TaskSummaryTable } from './task-summaries.ts';
+} from './rows/rows.ts';
+import { prepareRunConversion } from './rows/run-conversion.ts';
 
 /** Writes to the state file. A flush is one transaction that consists of several slices. */
 interface ProjectionWrites {

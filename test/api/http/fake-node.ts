@@ -27,7 +27,7 @@ import { WorkerQueries } from '../../../src/node/service/worker-queries.ts';
 import { toBulkItemOutcome, unchangedOutcome } from '../../../src/node/service/writes/outcomes.ts';
 import type { InstanceId, NodeId } from '../../../src/raft/types.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
-import { EMPTY_COUNTS } from '../../../src/store/state/rows.ts';
+import { EMPTY_COUNTS } from '../../../src/store/state/rows/rows.ts';
 import type { ClusterRecord } from '../../../src/tasks/cluster/cluster-history.ts';
 import { isNodeLocalOperation, redactForAudit } from '../../../src/tasks/cluster/operation.ts';
 import { type Command, type CommandId, createRefusal, type PutTask } from '../../../src/tasks/decide/command.ts';

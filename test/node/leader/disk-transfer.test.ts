@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClusterDisks } from '../../../src/node/leader/cluster-disks.ts';
 import { memberIdOf, voterSetsOf } from '../../../src/raft/quorum.ts';
-import { EMPTY_COUNTS } from '../../../src/store/state/rows.ts';
+import { EMPTY_COUNTS } from '../../../src/store/state/rows/rows.ts';
 import { createDisk } from '../../support/disk-status.ts';
 
 const EMPTY = createDisk({});

@@ -1,5 +1,5 @@
 import type { DuePosition } from '../../../src/store/state/positions.ts';
-import { getExecutionDueAtMs } from '../../../src/store/state/row-columns.ts';
+import { getExecutionDueAtMs } from '../../../src/store/state/rows/row-columns.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { nextPollAtMs } from '../../../src/tasks/occurrences/due-times.ts';
 import type { Task, TaskId } from '../../../src/tasks/task.ts';

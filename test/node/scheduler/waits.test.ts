@@ -8,7 +8,7 @@ import { knownLeaderlessMs } from '../../../src/node/scheduler/wait-causes.ts';
 import { WaitTracker } from '../../../src/node/scheduler/wait-tracker.ts';
 import type { RaftCore } from '../../../src/raft/core.ts';
 import { IDLE_HEARTBEAT_FACTOR } from '../../../src/raft/limits.ts';
-import { encodeExecution } from '../../../src/store/state/rows.ts';
+import { encodeExecution } from '../../../src/store/state/rows/rows.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { encodeDecision } from '../../../src/tasks/log/entry-codec.ts';

@@ -6,7 +6,7 @@ import { STAGED_PREFIX } from '../../../src/node/recovery/staged-backup.ts';
 import { createDiskSampler } from '../../../src/node/startup/disk-sampler.ts';
 import { toChecksummedJson } from '../../../src/store/checksummed-json.ts';
 import { UNFINISHED_BACKUP_SUFFIX } from '../../../src/store/repair/backup-file.ts';
-import { EMPTY_COUNTS } from '../../../src/store/state/rows.ts';
+import { EMPTY_COUNTS } from '../../../src/store/state/rows/rows.ts';
 import { groupPaths, spaceRecordPath } from '../../../src/store/store-layout.ts';
 import { waitFor } from '../../harness/wait.ts';
 import { removeDirectory, temporaryDirectory } from '../../store/projection-directory.ts';

@@ -9,9 +9,9 @@ import {
   StorageRefused,
 } from '../../../src/store/log/log-store.ts';
 import { createRejectedDecisions } from '../../../src/store/log/rejected-decisions.ts';
-import { formatHash, hashRow, sumHashes } from '../../../src/store/state/entity-hash.ts';
 import { compareTaskIds } from '../../../src/store/state/positions.ts';
 import type { Projection, ProjectionStart } from '../../../src/store/state/projection.ts';
+import { formatHash, hashRow, sumHashes } from '../../../src/store/state/rows/entity-hash.ts';
 import {
   EMPTY_COUNTS,
   encodeExecution,
@@ -22,7 +22,7 @@ import {
   formatRunKey,
   INITIAL_STATE_META,
   type ProjectionCounts,
-} from '../../../src/store/state/rows.ts';
+} from '../../../src/store/state/rows/rows.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import type { EntityRef } from '../../../src/tasks/log/entry.ts';

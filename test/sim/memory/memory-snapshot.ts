@@ -1,5 +1,5 @@
 import type { LastIncluded } from '../../../src/store/log/log-store.ts';
-import { formatHash } from '../../../src/store/state/entity-hash.ts';
+import { formatHash } from '../../../src/store/state/rows/entity-hash.ts';
 import {
   decodeExecution,
   decodeIdempotencyRecord,
@@ -11,7 +11,7 @@ import {
   encodeTaskDefinition,
   encodeTaskStatus,
   parseRunKey,
-} from '../../../src/store/state/rows.ts';
+} from '../../../src/store/state/rows/rows.ts';
 import { computeHashAndCounts, createMemoryStateDisk, type MemoryStateDisk } from './memory-projection.ts';
 
 /** The serializable form of an in-memory state. Equal states always encode to equal bytes. */

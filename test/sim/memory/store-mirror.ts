@@ -5,7 +5,7 @@ import { createOverlay, type Overlay } from '../../../src/store/state/overlay.ts
 import type { ProjectionStart } from '../../../src/store/state/projection.ts';
 import { toFlushSlices } from '../../../src/store/state/projection-flush.ts';
 import type { TaskRow } from '../../../src/store/state/projection-protocol.ts';
-import { toTaskRow } from '../../../src/store/state/row-columns.ts';
+import { toTaskRow } from '../../../src/store/state/rows/row-columns.ts';
 import {
   decodeExecution,
   decodeIdempotencyRecord,
@@ -14,7 +14,7 @@ import {
   EMPTY_COUNTS,
   encodeMeta,
   formatRunKey,
-} from '../../../src/store/state/rows.ts';
+} from '../../../src/store/state/rows/rows.ts';
 import type { EntityStore, IdempotencyRecord, StateMeta } from '../../../src/tasks/entities.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
 import { decodeCreatedTasks } from '../../../src/tasks/log/entry-codec.ts';

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Database from 'better-sqlite3';
-import { hashRow } from '../../../src/store/state/entity-hash.ts';
 import { readTaskProgress } from '../../../src/store/state/queries/task-progress.ts';
-import { encodeNamespaceAsTag } from '../../../src/store/state/row-columns.ts';
+import { hashRow } from '../../../src/store/state/rows/entity-hash.ts';
+import { encodeNamespaceAsTag } from '../../../src/store/state/rows/row-columns.ts';
 
 test('the progress of tasks is read within a scope, without the table that has their payloads', async () => {
   const database = new Database(':memory:');

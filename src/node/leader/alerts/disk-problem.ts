@@ -2,7 +2,7 @@ import { HOUR_MS } from '../../../lib/base/time-units.ts';
 import { assessDisk, type DiskStatus, type HistorySize, hasRoom, RECOVERED_SHARE } from '../../../store/disk-rule.ts';
 import { getReserveBytes } from '../../../store/disk-space.ts';
 import type { Projection } from '../../../store/state/projection.ts';
-import { countUnfinished } from '../../../store/state/rows.ts';
+import { countUnfinished } from '../../../store/state/rows/rows.ts';
 import type { CheckOutcome } from '../../../tasks/cluster/problems.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../../../tasks/limits.ts';
 import { resolveRetention, serializeRetentionAge } from '../../../tasks/retention/retention-policy.ts';

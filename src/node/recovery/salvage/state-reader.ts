@@ -7,10 +7,10 @@ import { isNonNegativeInteger, parseChecksummedJson } from '../../../store/check
 import { type LastIncluded, parseLastIncluded } from '../../../store/log/log-store.ts';
 import { scanWal } from '../../../store/log/wal-scan.ts';
 import { type SettingsChecksums, salvageSettings } from '../../../store/repair/settings-checksums.ts';
-import { isCompactRun, readCompactOutcome } from '../../../store/state/compact-run.ts';
-import { formatHash, hashRow, type RowKind, sumHashes } from '../../../store/state/entity-hash.ts';
-import { isDocumentHead, joinDocument } from '../../../store/state/execution-parts.ts';
 import { FLUSH_TIME_BUDGET_MS } from '../../../store/state/projection-limits.ts';
+import { isCompactRun, readCompactOutcome } from '../../../store/state/rows/compact-run.ts';
+import { formatHash, hashRow, type RowKind, sumHashes } from '../../../store/state/rows/entity-hash.ts';
+import { isDocumentHead, joinDocument } from '../../../store/state/rows/execution-parts.ts';
 import {
   decodeExecution,
   decodeIdempotencyRecord,
@@ -18,7 +18,7 @@ import {
   decodeTask,
   encodeMeta,
   formatRunKey,
-} from '../../../store/state/rows.ts';
+} from '../../../store/state/rows/rows.ts';
 import { newerFormatError, STORE_FORMAT_VERSION } from '../../../store/store-format.ts';
 import { EMPTY_META, type IdempotencyRecord, type StateMeta } from '../../../tasks/entities.ts';
 import type { Execution } from '../../../tasks/execution.ts';

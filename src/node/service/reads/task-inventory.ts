@@ -1,6 +1,6 @@
 import type { Clock } from '../../../lib/base/clock.ts';
 import type { Projection } from '../../../store/state/projection.ts';
-import { toTaskLabels } from '../../../store/state/row-columns.ts';
+import { toTaskLabels } from '../../../store/state/rows/row-columns.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import { resolveCallbackUrl } from '../../../tasks/callbacks/receiver.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';

@@ -1,4 +1,4 @@
-import { INITIAL_STATE_META } from '../../../store/state/rows.ts';
+import { INITIAL_STATE_META } from '../../../store/state/rows/rows.ts';
 import type { StateMeta } from '../../../tasks/entities.ts';
 import type { Execution } from '../../../tasks/execution.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';

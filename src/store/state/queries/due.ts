@@ -6,9 +6,9 @@ import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
 import type { TaskDefinition, TaskId } from '../../../tasks/task.ts';
 import { compareDuePositions, type DuePosition, lastDuePositionAt, type ProjectionPage } from '../positions.ts';
 import { SEARCH_ROWS_MAX } from '../projection-limits.ts';
-import { getExecutionDueAtMs } from '../row-columns.ts';
-import { formatRunKey } from '../rows.ts';
-import { selectSummary } from '../task-target.ts';
+import { getExecutionDueAtMs } from '../rows/row-columns.ts';
+import { formatRunKey } from '../rows/rows.ts';
+import { selectSummary } from '../rows/task-target.ts';
 import { prepareKeyset, RUN_KEYS } from './keyset.ts';
 import { defineFileQuery, defineQuery, type PageRequest, type QueryContext, readMerged } from './query.ts';
 

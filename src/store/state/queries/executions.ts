@@ -9,8 +9,7 @@ import {
 } from '../../../tasks/runs/execution-filter.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
-import { isExecutionIndexComplete, SCHEDULED_AT_SQL } from '../execution-index.ts';
-import { DOCUMENT_SQL } from '../execution-parts.ts';
+import { isExecutionIndexComplete, SCHEDULED_AT_SQL } from '../indexes/execution-index.ts';
 import type { Overlay } from '../overlay.ts';
 import { compareRuns, type ProjectionPage, type RunRef } from '../positions.ts';
 import {
@@ -19,9 +18,10 @@ import {
   EXECUTION_SCAN_TASKS_MAX,
   READ_RESPONSE_CHARS_MAX,
 } from '../projection-limits.ts';
-import { findOpenAttempt, toStateColumn } from '../row-columns.ts';
-import { createRowVerifier, prepareEntityReader } from '../row-reader.ts';
-import { decodeExecution, formatRunKey } from '../rows.ts';
+import { DOCUMENT_SQL } from '../rows/execution-parts.ts';
+import { findOpenAttempt, toStateColumn } from '../rows/row-columns.ts';
+import { createRowVerifier, prepareEntityReader } from '../rows/row-reader.ts';
+import { decodeExecution, formatRunKey } from '../rows/rows.ts';
 import { defineList, FROM_EXECUTIONS, RUN_KEYS } from './keyset.ts';
 import { defineFileQuery, defineQuery, readMerged } from './query.ts';
 

@@ -1,9 +1,9 @@
 import type { Execution } from '../../../tasks/execution.ts';
 import type { TaskId } from '../../../tasks/task.ts';
-import { DOCUMENT_SQL } from '../execution-parts.ts';
 import type { RunRef } from '../positions.ts';
 import type { MissedDueTimes } from '../projection-protocol.ts';
-import { listMissedDueTimes } from '../row-columns.ts';
+import { DOCUMENT_SQL } from '../rows/execution-parts.ts';
+import { listMissedDueTimes } from '../rows/row-columns.ts';
 import { defineList, FROM_EXECUTIONS, FROM_UPDATED_TASKS, prepareKeyset, RUN_KEYS } from './keyset.ts';
 import { defineFileQuery } from './query.ts';
 

@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { type CountPass, getCountPass, type JobCounter } from '../job-counter.ts';
 import type { RunRef } from '../positions.ts';
-import { parseTaskTarget, selectTaskTarget } from '../task-target.ts';
+import { parseTaskTarget, selectTaskTarget } from '../rows/task-target.ts';
 import { isCovered } from '../task-usage.ts';
 import { IS_STOPPED_SQL } from './failures.ts';
 import { defineFileQuery, defineQuery, type QueryContext } from './query.ts';

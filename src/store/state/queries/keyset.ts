@@ -4,7 +4,7 @@ import type { Execution } from '../../../tasks/execution.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import type { Overlay } from '../overlay.ts';
 import { compareByCodePoint, compareTaskIds, type ProjectionPage, type RunRef } from '../positions.ts';
-import { formatRunKey } from '../rows.ts';
+import { formatRunKey } from '../rows/rows.ts';
 import { defineQuery, type PageRequest, readMerged } from './query.ts';
 
 interface Keyset<Position> {

@@ -3,10 +3,10 @@ import { getWorkerNamespace } from '../../../tasks/callbacks/target-filter.ts';
 import { getRequiredName, getRequiredNamePart } from '../../../tasks/jobs/name-filter.ts';
 import { type ExecutionFilter, isInDueRange } from '../../../tasks/runs/execution-filter.ts';
 import type { TaskId } from '../../../tasks/task.ts';
-import { SCHEDULED_AT_SQL } from '../execution-index.ts';
+import { SCHEDULED_AT_SQL } from '../indexes/execution-index.ts';
 import type { ProjectionPage, RunRef } from '../positions.ts';
 import { EXECUTION_SCAN_ROWS_MAX, SEARCH_ROWS_MAX } from '../projection-limits.ts';
-import { caseFoldName, encodeNamespaceAsTag, toStateColumn } from '../row-columns.ts';
+import { caseFoldName, encodeNamespaceAsTag, toStateColumn } from '../rows/row-columns.ts';
 import type { ExecutionPosition } from './executions.ts';
 import { defineFileQuery } from './query.ts';
 

@@ -4,7 +4,7 @@ import type { Task, TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import type { Overlay } from '../overlay.ts';
 import type { ProjectionPage } from '../positions.ts';
-import type { ProjectionCounts } from '../rows.ts';
+import type { ProjectionCounts } from '../rows/rows.ts';
 
 /** An index query. Both threads load the definition: the worker calls `prepare`, and the main thread calls `read`. */
 export interface Query<Request extends unknown[], Response, Args extends unknown[], Result> {

@@ -1,10 +1,10 @@
 import type Database from 'better-sqlite3';
 import type { TaskId } from '../../../tasks/task.ts';
-import { isTableComplete, RECURRING_TASKS } from '../listed-tasks.ts';
+import { isTableComplete, RECURRING_TASKS } from '../indexes/listed-tasks.ts';
 import type { DuePosition, ProjectionPage } from '../positions.ts';
 import { SEARCH_DEFINITIONS_MAX, SEARCH_ROWS_MAX } from '../projection-limits.ts';
-import { encodeUpstreamAsTag } from '../row-columns.ts';
-import { IS_RECURRING_SQL, selectSummary } from '../task-target.ts';
+import { encodeUpstreamAsTag } from '../rows/row-columns.ts';
+import { IS_RECURRING_SQL, selectSummary } from '../rows/task-target.ts';
 import { IS_OVERDUE_SQL } from './failures.ts';
 import { prepareKeyset } from './keyset.ts';
 import { defineFileQuery, defineQuery } from './query.ts';

@@ -2,8 +2,8 @@ import type Database from 'better-sqlite3';
 import { isInScope } from '../../../tasks/access/access-scope.ts';
 import type { AccessScope } from '../../../tasks/decide/command.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
-import { encodeNamespaceAsTag } from '../row-columns.ts';
-import { createRowVerifier } from '../row-reader.ts';
+import { encodeNamespaceAsTag } from '../rows/row-columns.ts';
+import { createRowVerifier } from '../rows/row-reader.ts';
 import { defineQuery } from './query.ts';
 
 export type TaskProgress = Pick<Task, 'runCount' | 'openRuns' | 'finishedAtMs'>;

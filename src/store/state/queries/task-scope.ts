@@ -1,4 +1,4 @@
-import { encodeNamespaceAsTag } from '../row-columns.ts';
+import { encodeNamespaceAsTag } from '../rows/row-columns.ts';
 import type { TaskFilter } from '../task-filter.ts';
 
 /** The SQL for the tasks that a token can see. The conditions apply to the task `walk.id`. */

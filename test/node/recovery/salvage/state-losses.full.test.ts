@@ -6,7 +6,7 @@ import Database from 'better-sqlite3';
 import { toChecksummedJson } from '../../../../src/store/checksummed-json.ts';
 import { verifyBackup } from '../../../../src/store/repair/backup-file.ts';
 import { readSnapshotMetadata } from '../../../../src/store/snapshots/snapshot-reader.ts';
-import { encodeIdempotencyRecord } from '../../../../src/store/state/rows.ts';
+import { encodeIdempotencyRecord } from '../../../../src/store/state/rows/rows.ts';
 import { findKeyKind, STATE_KINDS, type StateKind, type StateKindName } from '../../../../src/tasks/state-kinds.ts';
 import { NEVER_MS } from '../../../../src/tasks/task-key.ts';
 import { runCliInProcess, spawnCli } from '../../../cli/cli-harness.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { EXECUTION_INDEX_MARKER } from '../../../../src/store/state/execution-index.ts';
+import { EXECUTION_INDEX_MARKER } from '../../../../src/store/state/indexes/execution-index.ts';
 import type { Projection } from '../../../../src/store/state/projection.ts';
 import { EXECUTION_SCAN_ROWS_MAX } from '../../../../src/store/state/projection-limits.ts';
 import type { ExecutionPosition } from '../../../../src/store/state/queries/executions.ts';

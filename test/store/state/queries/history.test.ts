@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { FAILED_TASKS, ListedTaskIndex } from '../../../../src/store/state/listed-tasks.ts';
+import { FAILED_TASKS, ListedTaskIndex } from '../../../../src/store/state/indexes/listed-tasks.ts';
 import { openStateFile } from '../../../../src/store/state/projection-file.ts';
 import { EXECUTION_QUERIES } from '../../../../src/store/state/queries/executions.ts';
 import { COUNT_QUERIES, countUnfinishedTasks } from '../../../../src/store/state/queries/task-counts.ts';

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Database from 'better-sqlite3';
-import { ExecutionIndex } from '../../../../src/store/state/execution-index.ts';
+import { ExecutionIndex } from '../../../../src/store/state/indexes/execution-index.ts';
 import {
   FAILED_TASKS,
   LISTED_TASKS,
   ListedTaskIndex,
   RECURRING_TASKS,
-} from '../../../../src/store/state/listed-tasks.ts';
+} from '../../../../src/store/state/indexes/listed-tasks.ts';
 import { openStateFile } from '../../../../src/store/state/projection-file.ts';
 import { prepareQueries } from '../../../../src/store/state/queries/catalog.ts';
 import { defineList, FROM_EXECUTIONS, RUN_KEYS } from '../../../../src/store/state/queries/keyset.ts';

@@ -1,10 +1,10 @@
 import type Database from 'better-sqlite3';
-import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
-import type { TaskId } from '../../tasks/task.ts';
-import { encodeTaskKeyRowKey, NEVER_MS } from '../../tasks/task-key.ts';
-import type { TaskKeyRef } from '../../tasks/task-name.ts';
-import type { IdempotencyKeyRow, TaskLabels } from './projection-protocol.ts';
-import { encodeTaskKeyAsTag } from './row-columns.ts';
+import { toNamespacedKey } from '../../../tasks/namespaced-key.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import { encodeTaskKeyRowKey, NEVER_MS } from '../../../tasks/task-key.ts';
+import type { TaskKeyRef } from '../../../tasks/task-name.ts';
+import type { IdempotencyKeyRow, TaskLabels } from '../projection-protocol.ts';
+import { encodeTaskKeyAsTag } from '../rows/row-columns.ts';
 
 /**
  * The lookup of tasks by key. The table `keys` names the task that owns a key, so only former owners need a row in

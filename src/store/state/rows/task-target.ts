@@ -1,4 +1,4 @@
-import type { TaskDefinition } from '../../tasks/task.ts';
+import type { TaskDefinition } from '../../../tasks/task.ts';
 
 /** The fields of a definition that determine the task's target and job type. */
 export type TaskTarget = Pick<TaskDefinition, 'namespace' | 'name' | 'jobType'> & {

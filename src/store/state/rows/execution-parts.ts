@@ -1,5 +1,5 @@
 import type Database from 'better-sqlite3';
-import { FLUSH_SLICE_CHARS_MAX, INDEX_BACKFILL_STEP_ROWS } from './projection-limits.ts';
+import { FLUSH_SLICE_CHARS_MAX, INDEX_BACKFILL_STEP_ROWS } from '../projection-limits.ts';
 
 /**
  * The layout of large runs. A row of `executions` above 1,002 bytes would take a whole overflow page, which every search

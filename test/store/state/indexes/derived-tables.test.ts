@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
-import { computeForecast } from '../../../src/node/service/reads/forecast.ts';
-import type { MissedDueTimes } from '../../../src/store/state/projection-protocol.ts';
-import type { MissedRunsCursor } from '../../../src/store/state/queries/failures.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import { TASK_HISTORY_RECORDS_MAX } from '../../../src/tasks/limits.ts';
-import { applyToProjection } from '../../contract/projection.ts';
-import { createReadOracle, type ProjectionReadMethods, readAllPages } from '../../contract/projection-queries.ts';
-import { createMemoryQueries } from '../../sim/memory/memory-projection-queries.ts';
-import { responseOutcome, Scenario, START_MS } from '../../tasks/scenario.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
+import { computeForecast } from '../../../../src/node/service/reads/forecast.ts';
+import type { MissedDueTimes } from '../../../../src/store/state/projection-protocol.ts';
+import type { MissedRunsCursor } from '../../../../src/store/state/queries/failures.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import { TASK_HISTORY_RECORDS_MAX } from '../../../../src/tasks/limits.ts';
+import { applyToProjection } from '../../../contract/projection.ts';
+import { createReadOracle, type ProjectionReadMethods, readAllPages } from '../../../contract/projection-queries.ts';
+import { createMemoryQueries } from '../../../sim/memory/memory-projection-queries.ts';
+import { responseOutcome, Scenario, START_MS } from '../../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 let directory: string;
 beforeEach(() => {

@@ -1,10 +1,10 @@
-import { unreachable } from '../../lib/base/invariant.ts';
-import type { Schedule } from '../../schedule/types.ts';
-import type { ClusterRecord, RecordedMember } from '../../tasks/cluster/cluster-history.ts';
-import type { BackwardClockStep, IdempotencyRecord, RecordedOutage, StateMeta } from '../../tasks/entities.ts';
-import type { Attempt, Execution, JobProgress } from '../../tasks/execution.ts';
-import { canonicalizeRestrictions, copyStoredFields, type WithAllKeys } from '../../tasks/fields/stored-fields.ts';
-import { mergeRetention } from '../../tasks/retention/retention-policy.ts';
+import { unreachable } from '../../../lib/base/invariant.ts';
+import type { Schedule } from '../../../schedule/types.ts';
+import type { ClusterRecord, RecordedMember } from '../../../tasks/cluster/cluster-history.ts';
+import type { BackwardClockStep, IdempotencyRecord, RecordedOutage, StateMeta } from '../../../tasks/entities.ts';
+import type { Attempt, Execution, JobProgress } from '../../../tasks/execution.ts';
+import { canonicalizeRestrictions, copyStoredFields, type WithAllKeys } from '../../../tasks/fields/stored-fields.ts';
+import { mergeRetention } from '../../../tasks/retention/retention-policy.ts';
 import type {
   Callback,
   DueSpan,
@@ -15,8 +15,8 @@ import type {
   TaskId,
   TaskRecord,
   TaskState,
-} from '../../tasks/task.ts';
-import { summarize, type TaskSummary } from '../../tasks/task-summary.ts';
+} from '../../../tasks/task.ts';
+import { summarize, type TaskSummary } from '../../../tasks/task-summary.ts';
 import { decodeCompactRun, encodeCompactRun, isCompactRun } from './compact-run.ts';
 
 /**

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Database from 'better-sqlite3';
-import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from '../../../src/store/state/projection-limits.ts';
-import { TASK_SUMMARIES_MARKER, TaskSummaryTable } from '../../../src/store/state/task-summaries.ts';
+import { TASK_SUMMARIES_MARKER, TaskSummaryTable } from '../../../../src/store/state/indexes/task-summaries.ts';
+import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from '../../../../src/store/state/projection-limits.ts';
 
 for (const [limit, rows, chars] of [
   ['rows', INDEX_BACKFILL_STEP_ROWS + 1, 1],

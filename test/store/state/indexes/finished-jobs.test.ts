@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Database from 'better-sqlite3';
-import { INDEX_BACKFILL_STEP_ROWS } from '../../../src/store/state/projection-limits.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import { applyToProjection } from '../../contract/projection.ts';
-import { createReadOracle, readAllPages } from '../../contract/projection-queries.ts';
-import { draft, responseOutcome, Scenario } from '../../tasks/scenario.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { INDEX_BACKFILL_STEP_ROWS } from '../../../../src/store/state/projection-limits.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import { applyToProjection } from '../../../contract/projection.ts';
+import { createReadOracle, readAllPages } from '../../../contract/projection-queries.ts';
+import { draft, responseOutcome, Scenario } from '../../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 const JOB = {
   name: 'mail:send',

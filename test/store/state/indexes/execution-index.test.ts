@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
-import { ExecutionIndex, isExecutionIndexIntact } from '../../../src/store/state/execution-index.ts';
-import { openStateFile } from '../../../src/store/state/projection-file.ts';
-import { INDEX_BACKFILL_STEP_ROWS, INDEX_BACKFILL_STEPS_AT_OPEN } from '../../../src/store/state/projection-limits.ts';
-import { EXECUTION_QUERIES } from '../../../src/store/state/queries/executions.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import { removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { ExecutionIndex, isExecutionIndexIntact } from '../../../../src/store/state/indexes/execution-index.ts';
+import { openStateFile } from '../../../../src/store/state/projection-file.ts';
+import {
+  INDEX_BACKFILL_STEP_ROWS,
+  INDEX_BACKFILL_STEPS_AT_OPEN,
+} from '../../../../src/store/state/projection-limits.ts';
+import { EXECUTION_QUERIES } from '../../../../src/store/state/queries/executions.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import { removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 /** More rows than the steps at open cover. */
 const ROWS = INDEX_BACKFILL_STEP_ROWS * (INDEX_BACKFILL_STEPS_AT_OPEN + 2) + 1;

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import Database from 'better-sqlite3';
-import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import { applyToProjection } from '../../contract/projection.ts';
-import { Scenario } from '../../tasks/scenario.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { verifyStateFile } from '../../../../src/store/state/projection-verify.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import { applyToProjection } from '../../../contract/projection.ts';
+import { Scenario } from '../../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 for (const flushes of ['one flush', 'a flush per entry'])
   test(`only former owners and tasks of entry version 9 get a tag for their key, with ${flushes}`, async (t) => {

@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
-import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from './projection-limits.ts';
-import { IS_ONE_TIME_JOB_SQL, IS_RECURRING_SQL } from './task-target.ts';
+import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from '../projection-limits.ts';
+import { IS_ONE_TIME_JOB_SQL, IS_RECURRING_SQL } from '../rows/task-target.ts';
 
 /**
  * A table of task ids, with which a list finds a few schedules among millions of one-time tasks. The creation of a task

@@ -1,9 +1,9 @@
 import type Database from 'better-sqlite3';
-import { countBodyChars, SUMMARIZED_BODY_CHARS_MIN, summarize } from '../../tasks/task-summary.ts';
+import { countBodyChars, SUMMARIZED_BODY_CHARS_MIN, summarize } from '../../../tasks/task-summary.ts';
+import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from '../projection-limits.ts';
+import { hashRow } from '../rows/entity-hash.ts';
+import type { TaskDefinitionRow } from '../rows/rows.ts';
 import { createRowPresence, type RowPresence } from './derived-tables.ts';
-import { hashRow } from './entity-hash.ts';
-import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from './projection-limits.ts';
-import type { TaskDefinitionRow } from './rows.ts';
 
 /**
  * The table `task_summaries` has a copy of each row of `definitions` with a long body, without that body, because

@@ -4,8 +4,8 @@ import {
   INDEX_BACKFILL_CACHE_KIB,
   INDEX_BACKFILL_STEP_ROWS,
   INDEX_BACKFILL_STEPS_AT_OPEN,
-} from './projection-limits.ts';
-import { createRowBatch, type RowBatch } from './row-batch.ts';
+} from '../projection-limits.ts';
+import { createRowBatch, type RowBatch } from '../rows/row-batch.ts';
 
 /**
  * The due time of a row in `executions`, in either form. Unlike `json_extract`, this expression does not parse the

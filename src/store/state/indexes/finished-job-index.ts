@@ -1,10 +1,10 @@
 import type Database from 'better-sqlite3';
-import { getEarlyRetentionMs } from '../../tasks/retention/job-retention.ts';
-import type { TaskId } from '../../tasks/task.ts';
+import { getEarlyRetentionMs } from '../../../tasks/retention/job-retention.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from '../projection-limits.ts';
+import { decodeTaskSummary } from '../rows/rows.ts';
+import { selectSummary } from '../rows/task-target.ts';
 import { isTableComplete } from './listed-tasks.ts';
-import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from './projection-limits.ts';
-import { decodeTaskSummary } from './rows.ts';
-import { selectSummary } from './task-target.ts';
 
 /**
  * This row of `meta` holds the applied index for which `finished_jobs` is complete. The table's own marker does not

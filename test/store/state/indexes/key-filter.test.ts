@@ -4,15 +4,15 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'better-sqlite3';
 import fc from 'fast-check';
-import { BLOOM_BYTES_PER_KEY, BloomFilter } from '../../../src/lib/collections/bloom-filter.ts';
-import { KeyFilter } from '../../../src/store/state/key-filter.ts';
-import { KEY_SCAN_ROWS_MAX } from '../../../src/store/state/projection-limits.ts';
-import { prepareKeyScan } from '../../../src/store/state/row-reader.ts';
-import type { SqliteProjection } from '../../../src/store/state/sqlite-projection.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import type { TaskId } from '../../../src/tasks/task.ts';
-import { randomizedTest } from '../../support/randomized.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { BLOOM_BYTES_PER_KEY, BloomFilter } from '../../../../src/lib/collections/bloom-filter.ts';
+import { KeyFilter } from '../../../../src/store/state/indexes/key-filter.ts';
+import { KEY_SCAN_ROWS_MAX } from '../../../../src/store/state/projection-limits.ts';
+import { prepareKeyScan } from '../../../../src/store/state/rows/row-reader.ts';
+import type { SqliteProjection } from '../../../../src/store/state/sqlite-projection.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import type { TaskId } from '../../../../src/tasks/task.ts';
+import { randomizedTest } from '../../../support/randomized.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 const listKeys = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => prefix + at);
 

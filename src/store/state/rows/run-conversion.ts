@@ -1,10 +1,10 @@
 import type Database from 'better-sqlite3';
-import type { TaskId } from '../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import type { RunRef } from '../positions.ts';
+import { FLUSH_SLICE_CHARS_MAX, RUN_CONVERSION_STEP_ROWS } from '../projection-limits.ts';
 import { isCompactRun } from './compact-run.ts';
 import { hashRow } from './entity-hash.ts';
 import { DOCUMENT_SQL, type ExecutionParts } from './execution-parts.ts';
-import type { RunRef } from './positions.ts';
-import { FLUSH_SLICE_CHARS_MAX, RUN_CONVERSION_STEP_ROWS } from './projection-limits.ts';
 import { createRowVerifier } from './row-reader.ts';
 import { decodeExecution, encodeExecution, formatRunKey } from './rows.ts';
 

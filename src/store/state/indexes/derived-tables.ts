@@ -1,14 +1,14 @@
 import { crc32 } from 'node:zlib';
 import type Database from 'better-sqlite3';
-import type { ExecutionState } from '../../tasks/execution.ts';
-import { type FailureSpan, findFailureSpan } from '../../tasks/health/failing-run.ts';
-import { getJobType } from '../../tasks/jobs/job-type.ts';
-import type { TaskId } from '../../tasks/task.ts';
-import { DOCUMENT_SQL } from './execution-parts.ts';
+import type { ExecutionState } from '../../../tasks/execution.ts';
+import { type FailureSpan, findFailureSpan } from '../../../tasks/health/failing-run.ts';
+import { getJobType } from '../../../tasks/jobs/job-type.ts';
+import type { TaskId } from '../../../tasks/task.ts';
+import type { MissedDueTimes } from '../projection-protocol.ts';
+import { DOCUMENT_SQL } from '../rows/execution-parts.ts';
+import { decodeExecution, formatRunKey } from '../rows/rows.ts';
+import { parseTaskTarget, selectTaskTarget } from '../rows/task-target.ts';
 import { FINISHED_JOBS_BACKFILL_MARKER } from './finished-job-index.ts';
-import type { MissedDueTimes } from './projection-protocol.ts';
-import { decodeExecution, formatRunKey } from './rows.ts';
-import { parseTaskTarget, selectTaskTarget } from './task-target.ts';
 
 /**
  * A materialized view for list queries that would otherwise scan all tasks or runs. It is updated on every flush and is

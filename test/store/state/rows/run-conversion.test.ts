@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import Database from 'better-sqlite3';
-import { RUN_CONVERSION_STEP_ROWS } from '../../../src/store/state/projection-limits.ts';
-import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import { LAST_POSSIBLE_TASK_ID } from '../../../src/tasks/retention/run-conversion.ts';
-import type { TaskId } from '../../../src/tasks/task.ts';
-import { applyToProjection } from '../../contract/projection.ts';
-import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
-import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import { RUN_CONVERSION_STEP_ROWS } from '../../../../src/store/state/projection-limits.ts';
+import { verifyStateFile } from '../../../../src/store/state/projection-verify.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import { LAST_POSSIBLE_TASK_ID } from '../../../../src/tasks/retention/run-conversion.ts';
+import type { TaskId } from '../../../../src/tasks/task.ts';
+import { applyToProjection } from '../../../contract/projection.ts';
+import { openMemoryProjection } from '../../../sim/memory/memory-projection.ts';
+import { responseOutcome, Scenario } from '../../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 /** Each task needs more than one step. */
 const RUNS = RUN_CONVERSION_STEP_ROWS + 20;

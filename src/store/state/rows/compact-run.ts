@@ -1,5 +1,5 @@
-import { type Attempt, type Execution, formatScheduledExecutionId } from '../../tasks/execution.ts';
-import type { TaskId } from '../../tasks/task.ts';
+import { type Attempt, type Execution, formatScheduledExecutionId } from '../../../tasks/execution.ts';
+import type { TaskId } from '../../../tasks/task.ts';
 
 /**
  * The compact form of an ended run: a JSON array instead of an object. It is lossless. Times are offsets from the due

@@ -1,5 +1,5 @@
-import { BLOOM_BYTES_PER_KEY, BloomFilter } from '../../lib/collections/bloom-filter.ts';
-import { KEY_FILTER_BYTES_MAX, KEY_FILTER_GROWTH_FACTOR, KEY_FILTER_KEYS_MIN } from './projection-limits.ts';
+import { BLOOM_BYTES_PER_KEY, BloomFilter } from '../../../lib/collections/bloom-filter.ts';
+import { KEY_FILTER_BYTES_MAX, KEY_FILTER_GROWTH_FACTOR, KEY_FILTER_KEYS_MIN } from '../projection-limits.ts';
 
 /** Reads the next keys of the file, in order. An empty page ends the scan. */
 type KeyScan = (after: string | null) => Promise<readonly string[]>;

@@ -1,12 +1,12 @@
-import type { Execution } from '../../tasks/execution.ts';
-import { findFailureSpan } from '../../tasks/health/failing-run.ts';
-import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
-import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
-import { getEarlyRetentionMs } from '../../tasks/retention/job-retention.ts';
-import type { Task } from '../../tasks/task.ts';
-import type { TaskKeyRef } from '../../tasks/task-name.ts';
-import type { DefinitionSummary } from '../../tasks/task-summary.ts';
-import type { ExecutionRow, MissedDueTimes, TaskLabels, TaskRow } from './projection-protocol.ts';
+import type { Execution } from '../../../tasks/execution.ts';
+import { findFailureSpan } from '../../../tasks/health/failing-run.ts';
+import { isOneTimeJob } from '../../../tasks/jobs/job-type.ts';
+import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
+import { getEarlyRetentionMs } from '../../../tasks/retention/job-retention.ts';
+import type { Task } from '../../../tasks/task.ts';
+import type { TaskKeyRef } from '../../../tasks/task-name.ts';
+import type { DefinitionSummary } from '../../../tasks/task-summary.ts';
+import type { ExecutionRow, MissedDueTimes, TaskLabels, TaskRow } from '../projection-protocol.ts';
 import { encodeExecution, encodeTaskDefinition, encodeTaskStatus } from './rows.ts';
 
 /**

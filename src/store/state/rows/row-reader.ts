@@ -1,12 +1,12 @@
 import type Database from 'better-sqlite3';
-import { unreachable } from '../../lib/base/invariant.ts';
+import { unreachable } from '../../../lib/base/invariant.ts';
+import { formatSummaryKey } from '../indexes/task-summaries.ts';
+import { corruptProjectionError } from '../projection-file.ts';
+import { KEY_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from '../projection-limits.ts';
+import type { FetchedEntity, FetchRef, FetchRequest, FetchResult } from '../projection-protocol.ts';
 import { hashRow, type RowKind } from './entity-hash.ts';
 import { DOCUMENT_SQL } from './execution-parts.ts';
-import { corruptProjectionError } from './projection-file.ts';
-import { KEY_SCAN_ROWS_MAX, READ_RESPONSE_CHARS_MAX } from './projection-limits.ts';
-import type { FetchedEntity, FetchRef, FetchRequest, FetchResult } from './projection-protocol.ts';
 import { formatRunKey } from './rows.ts';
-import { formatSummaryKey } from './task-summaries.ts';
 
 /**
  * Returns a function that verifies the text of a row against its hash. SQLite pages have no checksums, and corruption

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, test } from 'node:test';
 import Database from 'better-sqlite3';
-import type { Clock } from '../../../src/lib/base/clock.ts';
-import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
-import { TaskHealthReader } from '../../../src/node/service/reads/task-health.ts';
-import { TaskInventoryCache } from '../../../src/node/service/reads/task-inventory.ts';
-import type { Projection } from '../../../src/store/state/projection.ts';
-import { verifyStateFile } from '../../../src/store/state/projection-verify.ts';
-import { groupPaths } from '../../../src/store/store-layout.ts';
-import { toPrefetchRef } from '../../../src/tasks/log/entry.ts';
-import { applyToProjection } from '../../contract/projection.ts';
-import { responseOutcome, Scenario } from '../../tasks/scenario.ts';
-import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../projection-directory.ts';
+import type { Clock } from '../../../../src/lib/base/clock.ts';
+import { schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
+import { TaskHealthReader } from '../../../../src/node/service/reads/task-health.ts';
+import { TaskInventoryCache } from '../../../../src/node/service/reads/task-inventory.ts';
+import type { Projection } from '../../../../src/store/state/projection.ts';
+import { verifyStateFile } from '../../../../src/store/state/projection-verify.ts';
+import { groupPaths } from '../../../../src/store/store-layout.ts';
+import { toPrefetchRef } from '../../../../src/tasks/log/entry.ts';
+import { applyToProjection } from '../../../contract/projection.ts';
+import { responseOutcome, Scenario } from '../../../tasks/scenario.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 const SMALL = { url: 'https://a.example/x', method: 'POST', headers: {}, body: null } as const;
 const LARGE = { ...SMALL, headers: { authorization: 'Bearer 1' }, body: 'é"'.repeat(5_000) };
