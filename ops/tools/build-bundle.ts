@@ -11,7 +11,7 @@ import { buildAndReplaceDirectory } from './replace-directory.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Their `String.raw` templates have wide characters, which cannot be escaped, so they share a small file. */
-const WIDE_TEMPLATE_MODULES = /calendar-formats[\\/](?:date-words|short-ranges|unread-days|written-dates)\.ts$/;
+const WIDE_TEMPLATE_MODULES = /calendars[\\/]formats[\\/](?:date-words|short-ranges|unread-days|written-dates)\.ts$/;
 
 // The stamp is computed before the build, so that a file that changes during the build triggers another one.
 const stamp = stampOf(ROOT, BUNDLE);

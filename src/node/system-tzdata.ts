@@ -1,8 +1,8 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock, Timer } from '../lib/base/clock.ts';
-import { getZoneData, setZoneData } from '../schedule/time-zone.ts';
-import { parseTzif } from '../schedule/zone-file.ts';
+import { getZoneData, setZoneData } from '../schedule/zones/time-zone.ts';
+import { parseTzif } from '../schedule/zones/zone-file.ts';
 
 /**
  * The operating system's time zone data. System packages update it, as for cron, whereas Node's bundled data is as old

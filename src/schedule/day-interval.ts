@@ -1,8 +1,8 @@
 import { DAY_MS } from '../lib/base/time-units.ts';
-import type { CompiledCron } from './compiled-cron.ts';
-import type { ScheduleToken } from './cron-expression.ts';
-import { DAY_SEC, type Zone } from './time-zone.ts';
+import type { CompiledCron } from './cron/compiled-cron.ts';
+import type { ScheduleToken } from './cron/cron-expression.ts';
 import type { IntervalSchedule, Schedule } from './types.ts';
+import { DAY_SEC, type Zone } from './zones/time-zone.ts';
 
 const MONTHS = Array.from({ length: 12 }, (_, month) => month + 1);
 const EVERY_DAY = { dates: [], specialDates: [], weekdays: [], specialWeekdays: [], bothMustMatch: true } as const;

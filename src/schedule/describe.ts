@@ -1,7 +1,7 @@
-import type { CompiledCron, CronDaySets, NthWeekday, RelativeMonthDay } from './compiled-cron.ts';
-import { getWeekday } from './cron-fires.ts';
+import { toLocalEpochDay } from './calendars/days-off.ts';
+import type { CompiledCron, CronDaySets, NthWeekday, RelativeMonthDay } from './cron/compiled-cron.ts';
+import { getWeekday } from './cron/cron-fires.ts';
 import { type DayInterval, isDayInterval } from './day-interval.ts';
-import { toLocalEpochDay } from './days-off.ts';
 import {
   findStride,
   findUniformStep,

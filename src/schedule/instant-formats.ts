@@ -1,7 +1,7 @@
-import { WEEKDAY_ABBREVIATIONS } from './cron-fields.ts';
-import { localToInstantSec } from './cron-fires.ts';
+import { WEEKDAY_ABBREVIATIONS } from './cron/cron-fields.ts';
+import { localToInstantSec } from './cron/cron-fires.ts';
 import { formatLocalTime } from './preview.ts';
-import { findZone } from './time-zone.ts';
+import { findZone } from './zones/time-zone.ts';
 
 /** Timestamp formats of other programs, such as `2027-01-01 09:00:00+00` and `Fri, 01 Jan 2027 09:00:00 GMT`. */
 

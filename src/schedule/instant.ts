@@ -1,5 +1,5 @@
 import { ok } from '../lib/base/result.ts';
-import type { ScheduleToken } from './cron-expression.ts';
+import type { ScheduleToken } from './cron/cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { addZoneOffset, normalizeInstant, toRfc3339 } from './instant-formats.ts';
 import type { TextReplacement } from './types.ts';

@@ -1,6 +1,6 @@
 import { DAY_MS } from '../lib/base/time-units.ts';
-import { findZone, UTC_ZONE } from './time-zone.ts';
 import type { IntervalSchedule, Schedule, ScheduleParseContext } from './types.ts';
+import { findZone, UTC_ZONE } from './zones/time-zone.ts';
 
 /**
  * Anchors an interval without `starts_at` so that it keeps the fires of a previous one of the same length. An interval

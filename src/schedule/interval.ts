@@ -1,6 +1,6 @@
 import { ok } from '../lib/base/result.ts';
 import { parseDurationPrefix } from '../lib/text/duration.ts';
-import type { ScheduleToken } from './cron-expression.ts';
+import type { ScheduleToken } from './cron/cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { INTERVAL_MAX_MS, INTERVAL_MIN_MS } from './limits.ts';
 import type { TextReplacement } from './types.ts';

@@ -1,13 +1,13 @@
-import { type CompiledCron, compileCron } from './compiled-cron.ts';
-import { nextFireSec } from './cron-fires.ts';
+import { applyWorkdayMoves, findDaysOffEndMs } from './calendars/days-off.ts';
+import { type CompiledCron, compileCron } from './cron/compiled-cron.ts';
+import { nextFireSec } from './cron/cron-fires.ts';
 import { compileDayInterval, type DayInterval, isDayInterval } from './day-interval.ts';
-import { applyWorkdayMoves, findDaysOffEndMs } from './days-off.ts';
 import { searchLastFireMs } from './last-fire.ts';
 import { CACHED_CRONS_MAX, CACHED_FIRES_PER_CRON_MAX, FIRE_TIME_MAX_MS, FIRE_TIME_MIN_MS } from './limits.ts';
 import { createLruMap } from './lru-map.ts';
 import { addJitterMs, latestRestrictedFireMs, nextRestrictedFireMs, removeJitterMs } from './restricted-fires.ts';
-import { findZone, getZoneData, type Zone, type ZoneData } from './time-zone.ts';
 import type { CronSchedule, DaySpan, DstPolicy, IntervalSchedule, Schedule } from './types.ts';
+import { findZone, getZoneData, type Zone, type ZoneData } from './zones/time-zone.ts';
 
 const NO_DAYS: readonly DaySpan[] = [];
 

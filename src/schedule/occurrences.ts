@@ -1,7 +1,4 @@
 import { DAY_MS } from '../lib/base/time-units.ts';
-import type { CompiledCron } from './compiled-cron.ts';
-import { localToInstantSec } from './cron-fires.ts';
-import { isDayInterval } from './day-interval.ts';
 import {
   findDaysOffEndMs,
   findOriginalRunDay,
@@ -10,7 +7,10 @@ import {
   onEveryDay,
   startOfDayMs,
   toLocalEpochDay,
-} from './days-off.ts';
+} from './calendars/days-off.ts';
+import type { CompiledCron } from './cron/compiled-cron.ts';
+import { localToInstantSec } from './cron/cron-fires.ts';
+import { isDayInterval } from './day-interval.ts';
 import { searchLastFireMs } from './last-fire.ts';
 import { EXACT_FIRES_PER_DAY_MAX, EXACT_OCCURRENCE_SPANS_MAX } from './limits.ts';
 import {
@@ -23,8 +23,8 @@ import {
   type ZonedCron,
 } from './next-fire.ts';
 import { addJitterMs, removeJitterMs } from './restricted-fires.ts';
-import { DAY_SEC, findZone, type Zone } from './time-zone.ts';
 import type { CronSchedule, IntervalSchedule, OccurrenceSpan, Schedule } from './types.ts';
+import { DAY_SEC, findZone, type Zone } from './zones/time-zone.ts';
 
 /**
  * Maps between fire times and nominal times. The nominal time of a fire is the time that the expression names, before a

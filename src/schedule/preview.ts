@@ -1,8 +1,14 @@
-import { formatDaySpan } from './calendar-content.ts';
-import { stripCalendarNamespace } from './calendars.ts';
-import { findNextLocalMatchSec, firesOnDay, localToInstantSec, matchesLocalTime } from './cron-fires.ts';
+import { formatDaySpan } from './calendars/calendar-content.ts';
+import { stripCalendarNamespace } from './calendars/calendars.ts';
+import {
+  findReplacementWorkday,
+  isDayOff,
+  isExtraWorkday,
+  listDaysOffMovedTo,
+  toLocalEpochDay,
+} from './calendars/days-off.ts';
+import { findNextLocalMatchSec, firesOnDay, localToInstantSec, matchesLocalTime } from './cron/cron-fires.ts';
 import { isDayInterval } from './day-interval.ts';
-import { findReplacementWorkday, isDayOff, isExtraWorkday, listDaysOffMovedTo, toLocalEpochDay } from './days-off.ts';
 import { formatList, formatRanges, padTwoDigits, WEEKDAY_NAMES } from './format-values.ts';
 import { searchLastFireMs } from './last-fire.ts';
 import { PREVIEW_COUNT_MAX } from './limits.ts';
@@ -15,8 +21,8 @@ import {
   type ZonedCron,
 } from './next-fire.ts';
 import { computeMaxJitterMs, removeJitterMs } from './restricted-fires.ts';
-import { DAY_SEC, findZone, type OffsetPeriod, type Zone } from './time-zone.ts';
 import type { CronSchedule, IntervalSchedule, PreviewFire, Schedule, ScheduleRestrictions } from './types.ts';
+import { DAY_SEC, findZone, type OffsetPeriod, type Zone } from './zones/time-zone.ts';
 
 /**
  * When DST skips a fire, the next fire gets a note about it, but only if it follows within this time. A later note

@@ -1,12 +1,12 @@
 import { ok } from '../lib/base/result.ts';
-import type { ScheduleToken } from './cron-expression.ts';
-import { localToInstantSec } from './cron-fires.ts';
+import type { ScheduleToken } from './cron/cron-expression.ts';
+import { localToInstantSec } from './cron/cron-fires.ts';
 import { isWrittenInDays } from './day-interval.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
 import { parseDurationWords } from './interval.ts';
 import { FIRE_TIME_MAX_MS } from './limits.ts';
-import { findZone } from './time-zone.ts';
 import type { OnceSchedule, ScheduleParseContext } from './types.ts';
+import { findZone } from './zones/time-zone.ts';
 
 /** Whether the schedule is relative to the time of the request: `now`, `in 5 minutes`, `in 3 days`. */
 

@@ -1,11 +1,10 @@
 import { ok, refused } from '../lib/base/result.ts';
-import { findCalendar, inlineCalendars, stripCalendarNamespace } from './calendars.ts';
+import { findCalendar, inlineCalendars, stripCalendarNamespace } from './calendars/calendars.ts';
+import { mergeDaySpans } from './calendars/days-off.ts';
 import { isDayInterval } from './day-interval.ts';
-import { mergeDaySpans } from './days-off.ts';
 import type { ScheduleParseResult } from './errors.ts';
 import { EXCLUDED_DAY_RANGES_MAX, JITTER_MAX_MS } from './limits.ts';
 import { nextFireMs } from './next-fire.ts';
-import { parseZoneName } from './parse-zone.ts';
 import type {
   DaysOff,
   Schedule,
@@ -14,6 +13,7 @@ import type {
   ScheduleRestrictions,
   ScheduleRestrictionsInput,
 } from './types.ts';
+import { parseZoneName } from './zones/parse-zone.ts';
 
 /** Adds a start, an end, days off or jitter to a parsed schedule. The result must still fire at least once. */
 export function applyRestrictions(schedule: Schedule, context: ScheduleParseContext): ScheduleParseResult<Schedule> {

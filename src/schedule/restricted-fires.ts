@@ -1,5 +1,5 @@
-import { findDaysOffEndMs, nextDayOffMs } from './days-off.ts';
-import { hashToIndex } from './hash-slot.ts';
+import { findDaysOffEndMs, nextDayOffMs } from './calendars/days-off.ts';
+import { hashToIndex } from './cron/hash-slot.ts';
 import { searchLastFireMs } from './last-fire.ts';
 import type { ScheduleRestrictions } from './types.ts';
 

@@ -1,5 +1,5 @@
 import { Cron } from 'croner';
-import { normalizeCron, tokenize } from '../../src/schedule/cron-expression.ts';
+import { normalizeCron, tokenize } from '../../src/schedule/cron/cron-expression.ts';
 import { compileZonedCron, computeNextFireMs } from '../../src/schedule/next-fire.ts';
 
 const EXPRESSIONS = ['*/5 * * * *', '30 2 * * *', '0 9 * * 1-5', '0 0 1 * *'];

@@ -6,11 +6,11 @@ import { afterEach, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { findSystemTzdata, watchSystemTzdata } from '../../src/node/system-tzdata.ts';
-import { findZone, setZoneData } from '../../src/schedule/time-zone.ts';
+import { findZone, setZoneData } from '../../src/schedule/zones/time-zone.ts';
 import { createTaskOn, startReadyNode } from '../harness/running-node.ts';
 import { DISTANT_CRON } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
-import { buildTzif } from '../schedule/tzif-fixture.ts';
+import { buildTzif } from '../schedule/zones/tzif-fixture.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
 
 const MINUTE_MS = 60_000;

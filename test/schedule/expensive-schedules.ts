@@ -1,8 +1,8 @@
 import { SCHEDULE_CHARS_MAX } from '../../src/schedule/limits.ts';
 import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
-import { DAY_SEC, findZone, getZoneData, setZoneData } from '../../src/schedule/time-zone.ts';
 import type { ScheduleRestrictionsInput } from '../../src/schedule/types.ts';
+import { DAY_SEC, findZone, getZoneData, setZoneData } from '../../src/schedule/zones/time-zone.ts';
 import { createScheduleContext, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
 /** The most expensive known schedules. The tests count their work, and `npm run bench -- blocking` times them. */

@@ -11,7 +11,7 @@ import {
   type OracleCron,
   type OracleField,
   walkFires,
-} from './wall-clock-oracle.ts';
+} from './zones/wall-clock-oracle.ts';
 
 const DAY_MS = 86_400_000;
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { mergeDaySpans } from '../../src/schedule/days-off.ts';
+import { mergeDaySpans } from '../../src/schedule/calendars/days-off.ts';
 import { latestFireMs, nextFireMs, plannedFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { Schedule, ScheduleRestrictionsInput } from '../../src/schedule/types.ts';

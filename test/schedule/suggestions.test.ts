@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { randomizedTest } from '../support/randomized.ts';
-import { type NaiveCron, parseNaiveCron } from './naive-cron.ts';
+import { type NaiveCron, parseNaiveCron } from './cron/naive-cron.ts';
 import { createScheduleContext, mustRejectSchedule } from './schedule-fixtures.ts';
 
 /**

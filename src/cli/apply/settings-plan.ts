@@ -1,7 +1,7 @@
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../api/http/namespaces.ts';
 import { isRecord } from '../../lib/base/is-record.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { qualifyCalendarName } from '../../schedule/calendars.ts';
+import { qualifyCalendarName } from '../../schedule/calendars/calendars.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
 import type { ApiClient, ApiFailure, ApiRequest } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';

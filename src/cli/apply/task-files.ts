@@ -7,7 +7,7 @@ import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { normalizeToml, suggestTomlFix } from '../../lib/text/did-you-mean.ts';
 import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
-import { tokenize } from '../../schedule/cron-expression.ts';
+import { tokenize } from '../../schedule/cron/cron-expression.ts';
 import { parseTimestamp } from '../../schedule/instant.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';

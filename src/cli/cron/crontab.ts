@@ -1,8 +1,8 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
-import { parseCronDialect } from '../../schedule/cron-dialect.ts';
-import { normalizeCron, tokenize } from '../../schedule/cron-expression.ts';
-import { CRON_FIELD_RULES, shortenNames } from '../../schedule/cron-fields.ts';
-import { translateDayFields } from '../../schedule/dialect-differences.ts';
+import { parseCronDialect } from '../../schedule/cron/cron-dialect.ts';
+import { normalizeCron, tokenize } from '../../schedule/cron/cron-expression.ts';
+import { CRON_FIELD_RULES, shortenNames } from '../../schedule/cron/cron-fields.ts';
+import { translateDayFields } from '../../schedule/cron/dialect-differences.ts';
 import { JITTER_MAX_MS } from '../../schedule/limits.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import {

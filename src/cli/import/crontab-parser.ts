@@ -1,11 +1,11 @@
 import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
-import { normalizeCron, tokenize } from '../../schedule/cron-expression.ts';
-import { shortenNames } from '../../schedule/cron-fields.ts';
-import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
+import { normalizeCron, tokenize } from '../../schedule/cron/cron-expression.ts';
+import { shortenNames } from '../../schedule/cron/cron-fields.ts';
+import type { SchedulerDialect } from '../../schedule/cron/dialect-differences.ts';
 import { formatRanges } from '../../schedule/format-values.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
-import { findZone } from '../../schedule/time-zone.ts';
+import { findZone } from '../../schedule/zones/time-zone.ts';
 import { detectUserColumn, findLeadingUser, mayStartWithUser, type UserColumnHints } from './crontab-users.ts';
 import type { LineDiagnostic } from './import-entry.ts';
 

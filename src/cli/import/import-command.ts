@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
-import { createDstComparer, type SchedulerDialect } from '../../schedule/dialect-differences.ts';
+import { createDstComparer, type SchedulerDialect } from '../../schedule/cron/dialect-differences.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { listScheduleWarnings } from '../../schedule/schedule-warnings.ts';
 import { listPlaceholderWarnings } from '../../tasks/callbacks/literal-placeholders.ts';

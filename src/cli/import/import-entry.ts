@@ -1,4 +1,4 @@
-import type { SchedulerDialect } from '../../schedule/dialect-differences.ts';
+import type { SchedulerDialect } from '../../schedule/cron/dialect-differences.ts';
 import { getJsonField, getStringField } from '../file-fields.ts';
 import type { SettingReport } from './setting-table.ts';
 

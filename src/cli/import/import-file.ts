@@ -1,6 +1,6 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { normalizeLineEndings } from '../../lib/text/text-encoding.ts';
-import { type SchedulerDialect, translateDayFields } from '../../schedule/dialect-differences.ts';
+import { type SchedulerDialect, translateDayFields } from '../../schedule/cron/dialect-differences.ts';
 import { type CrontabTask, parseCrontabFile } from './crontab-parser.ts';
 import type { ImportEntry, ImportFile } from './import-entry.ts';
 import { parseCronJobs } from './kubernetes-cronjobs.ts';

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { TASK_NAME_CHARS_MAX } from '../../api/http/limits.ts';
 import { truncateText } from '../../lib/text/untrusted-text.ts';
-import { SCHEDULER_DIALECTS } from '../../schedule/dialect-differences.ts';
+import { SCHEDULER_DIALECTS } from '../../schedule/cron/dialect-differences.ts';
 import { formatSetTag } from '../client/sets.ts';
 import type { ImportEntry, ImportedJob, ImportFile } from './import-entry.ts';
 

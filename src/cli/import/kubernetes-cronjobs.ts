@@ -1,4 +1,4 @@
-import { translateDayFields } from '../../schedule/dialect-differences.ts';
+import { translateDayFields } from '../../schedule/cron/dialect-differences.ts';
 import { getJsonField, getStringField } from '../file-fields.ts';
 import { type KubernetesManifest, parseKubernetesManifests } from '../kubernetes-manifests.ts';
 import { formatNameList } from '../terminal.ts';

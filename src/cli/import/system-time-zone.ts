@@ -1,7 +1,7 @@
 import { readFileSync, realpathSync, statSync } from 'node:fs';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
-import { DAY_SEC, findZone } from '../../schedule/time-zone.ts';
-import { parsePosixRule, parseTzif, type UtcOffsetLookup } from '../../schedule/zone-file.ts';
+import { DAY_SEC, findZone } from '../../schedule/zones/time-zone.ts';
+import { parsePosixRule, parseTzif, type UtcOffsetLookup } from '../../schedule/zones/zone-file.ts';
 
 const COMPARED_DAYS = 2 * 366;
 /** All versions of the tz database that are in use agree about the two years from here. */

@@ -1,7 +1,7 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { toConsecutiveRanges, WEEKDAY_NAMES } from '../../schedule/format-values.ts';
-import { describeUnknownZone } from '../../schedule/parse-zone.ts';
-import { findZone } from '../../schedule/time-zone.ts';
+import { describeUnknownZone } from '../../schedule/zones/parse-zone.ts';
+import { findZone } from '../../schedule/zones/time-zone.ts';
 
 /** Converts the calendar events of systemd.time(7) to cron schedules. */
 

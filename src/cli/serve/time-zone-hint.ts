@@ -1,4 +1,4 @@
-import { parseZoneName } from '../../schedule/parse-zone.ts';
+import { parseZoneName } from '../../schedule/zones/parse-zone.ts';
 import type { CommandContext } from '../action.ts';
 import type { Configuration } from './print-problems.ts';
 

@@ -1,6 +1,6 @@
 import { type Clock, resolveWithin } from '../../lib/base/clock.ts';
-import { findLastCalendarDate } from '../../schedule/calendar-content.ts';
-import { resolveCalendarName } from '../../schedule/calendars.ts';
+import { findLastCalendarDate } from '../../schedule/calendars/calendar-content.ts';
+import { resolveCalendarName } from '../../schedule/calendars/calendars.ts';
 import type { Calendars } from '../../schedule/types.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { TaskId } from '../../tasks/task.ts';

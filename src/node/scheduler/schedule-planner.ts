@@ -1,6 +1,6 @@
 import { memoizeLast } from '../../lib/base/memoize-last.ts';
 import { ok } from '../../lib/base/result.ts';
-import { inlineCalendars, listMissingCalendars } from '../../schedule/calendars.ts';
+import { inlineCalendars, listMissingCalendars } from '../../schedule/calendars/calendars.ts';
 import { findScheduleDaysOffEndMs, latestFireMs, nextFireMs, remapJitteredFireMs } from '../../schedule/next-fire.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import {
@@ -12,8 +12,8 @@ import {
 } from '../../schedule/occurrences.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { applyRestrictions } from '../../schedule/restrict.ts';
-import { getZoneData } from '../../schedule/time-zone.ts';
 import type { Calendars, CronSchedule, Schedule, ScheduleParseContext } from '../../schedule/types.ts';
+import { getZoneData } from '../../schedule/zones/time-zone.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
 
 /**

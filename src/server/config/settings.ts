@@ -20,7 +20,7 @@ import { ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS } from '../../node/rep
 import { HTTP_URL_CHARS_MAX } from '../../node/rpc/limits.ts';
 import { DEFAULT_LOOK_AHEAD_MS, LOOK_AHEAD_MAX_MS } from '../../node/scheduler/limits.ts';
 import { SENDER_NODE } from '../../raft/types.ts';
-import { findZone } from '../../schedule/time-zone.ts';
+import { findZone } from '../../schedule/zones/time-zone.ts';
 import { isMailAddress, isMailDomain, isMailUrl, parseMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { normalizeUrl } from '../../tasks/callbacks/normalize-url.ts';
 import { parseSuccessRuleText } from '../../tasks/fields/success-rule-field.ts';

@@ -58,7 +58,7 @@ export interface ClusterSettings {
   /** API tokens, sorted by name. Absent if there are none. */
   readonly tokens?: Readonly<Record<string, StoredToken>>;
   /**
-   * Holiday calendars that tasks can reference (src/schedule/calendars.ts), sorted by name. Absent if there are none.
+   * Holiday calendars that tasks can reference (src/schedule/calendars), sorted by name. Absent if there are none.
    */
   readonly calendars?: Calendars;
   /**

@@ -33,7 +33,7 @@ export type SettingEvent =
     }
   /**
    * Sets a holiday calendar, in its stored form. Since entry version 9, as are `CalendarRemoved` and `CalendarFollowed`.
-   * Since entry version 10, `days` can include workdays and events (src/schedule/calendar-content.ts).
+   * Since entry version 10, `days` can include workdays and events (src/schedule/calendars/calendar-content.ts).
    */
   | {
       readonly type: 'CalendarSet';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatDaySpan } from '../../../src/schedule/calendar-content.ts';
-import { parseCalendar } from '../../../src/schedule/calendar-formats/parse-calendar.ts';
-import type { EventFilters } from '../../../src/schedule/calendar-formats/select-events.ts';
+import { formatDaySpan } from '../../../src/schedule/calendars/calendar-content.ts';
+import { parseCalendar } from '../../../src/schedule/calendars/formats/parse-calendar.ts';
+import type { EventFilters } from '../../../src/schedule/calendars/formats/select-events.ts';
 
 const NOW_MS = Date.parse('2026-12-22T12:00:00Z');
 const HOLIDAY = ['SUMMARY:Spring holiday', 'DESCRIPTION:Public holiday', 'DTSTART;VALUE=DATE:20270503'];

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock } from '../../../src/lib/base/clock.ts';
-import { type CalendarContent, encodeCalendar } from '../../../src/schedule/calendar-content.ts';
+import { type CalendarContent, encodeCalendar } from '../../../src/schedule/calendars/calendar-content.ts';
 import type { ClusterOperation } from '../../../src/tasks/cluster/operation.ts';
 import type { EntryContent, LogDecision } from '../../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION, FEATURE_LEVELS, FIRST_RELEASED_ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';

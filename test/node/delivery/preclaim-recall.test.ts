@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendar-content.ts';
+import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendars/calendar-content.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import type { ChangeCommand, TaskChanges } from '../../../src/tasks/decide/command.ts';
 import { isVisibleToClients } from '../../../src/tasks/runs/preclaim.ts';

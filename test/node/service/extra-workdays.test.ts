@@ -5,7 +5,7 @@ import {
   decodeCalendar,
   encodeCalendar,
   parseCalendarDays,
-} from '../../../src/schedule/calendar-content.ts';
+} from '../../../src/schedule/calendars/calendar-content.ts';
 import { CALENDARS_EVENTS_CHARS_MAX } from '../../../src/tasks/cluster/named-limits.ts';
 import { createTestServer } from '../../api/http/test-server.ts';
 import { startMemoryCluster } from '../../harness/memory-cluster.ts';

@@ -1,5 +1,5 @@
 import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
-import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendar-content.ts';
+import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendars/calendar-content.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTestServer, type TestServer } from '../../api/http/test-server.ts';
 import type { MemoryCluster, SentCallback } from '../../harness/memory-cluster.ts';

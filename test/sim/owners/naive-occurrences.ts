@@ -1,4 +1,9 @@
-import { type NaiveOffsetPeriod, naiveFires, parseNaiveCron, sampleOffsetPeriods } from '../../schedule/naive-cron.ts';
+import {
+  type NaiveOffsetPeriod,
+  naiveFires,
+  parseNaiveCron,
+  sampleOffsetPeriods,
+} from '../../schedule/cron/naive-cron.ts';
 
 /** Lists the occurrences of a task definition with plain loops. It shares no code with src/schedule or src/tasks. */
 

@@ -1,5 +1,5 @@
 import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts';
-import { hashToIndex } from '../../../src/schedule/hash-slot.ts';
+import { hashToIndex } from '../../../src/schedule/cron/hash-slot.ts';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { SentCallback } from '../../harness/memory-cluster.ts';
 import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';

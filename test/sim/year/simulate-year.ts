@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
-import { naiveFires, parseNaiveCron, sampleOffsetPeriods } from '../../schedule/naive-cron.ts';
+import { naiveFires, parseNaiveCron, sampleOffsetPeriods } from '../../schedule/cron/naive-cron.ts';
 import { draft } from '../../tasks/scenario.ts';
 import { startSimulatedCluster } from '../simulated-cluster.ts';
 import { createManualClock } from './manual-clock.ts';

@@ -1,8 +1,8 @@
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
-import { formatEpochDay } from '../../../schedule/calendar-content.ts';
-import { startOfDayMs, toLocalEpochDay } from '../../../schedule/days-off.ts';
-import { describeUnknownZone, parseZoneName } from '../../../schedule/parse-zone.ts';
-import { findZone, UTC_ZONE, type Zone } from '../../../schedule/time-zone.ts';
+import { formatEpochDay } from '../../../schedule/calendars/calendar-content.ts';
+import { startOfDayMs, toLocalEpochDay } from '../../../schedule/calendars/days-off.ts';
+import { describeUnknownZone, parseZoneName } from '../../../schedule/zones/parse-zone.ts';
+import { findZone, UTC_ZONE, type Zone } from '../../../schedule/zones/time-zone.ts';
 import { LEDGER_RETENTION_MS } from '../../../tasks/ledger/ledger.ts';
 import type { ReportPeriod } from '../../../tasks/ledger/report.ts';
 import { optionalText } from '../../admin/schema-builders.ts';

@@ -3,7 +3,7 @@ import { type Clock, sleep } from '../../../lib/base/clock.ts';
 import { featureLevelOf } from '../../../raft/membership.ts';
 import { allVoters, memberIdOf } from '../../../raft/quorum.ts';
 import { extractNodeId, type LogIndex, type Member, type MemberId } from '../../../raft/types.ts';
-import { stripCalendarEvents } from '../../../schedule/calendar-content.ts';
+import { stripCalendarEvents } from '../../../schedule/calendars/calendar-content.ts';
 import {
   type AdminOperationOutcome,
   type ClusterOperation,

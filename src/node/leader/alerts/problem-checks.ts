@@ -1,5 +1,5 @@
 import { DAY_MS } from '../../../lib/base/time-units.ts';
-import { findLastCalendarDate } from '../../../schedule/calendar-content.ts';
+import { findLastCalendarDate } from '../../../schedule/calendars/calendar-content.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../../schedule/limits.ts';
 import type { CheckOutcome } from '../../../tasks/cluster/problems.ts';
 import type { HostStatus } from '../../rpc/messages.ts';

@@ -1,4 +1,4 @@
-import { findCalendar } from '../../../schedule/calendars.ts';
+import { findCalendar } from '../../../schedule/calendars/calendars.ts';
 import type { Projection } from '../../../store/state/projection.ts';
 import type { EntityStore, StateMeta } from '../../../tasks/entities.ts';
 import { applyTaskCommand } from '../../../tasks/evolve/evolve-task.ts';

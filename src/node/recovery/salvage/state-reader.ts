@@ -2,7 +2,7 @@ import Database from 'better-sqlite3';
 import { createPeriodicYield } from '../../../lib/base/clock.ts';
 import { tryParseJson } from '../../../lib/text/try-parse-json.ts';
 import type { ClusterId, LogIndex } from '../../../raft/types.ts';
-import { decodeCalendar } from '../../../schedule/calendar-content.ts';
+import { decodeCalendar } from '../../../schedule/calendars/calendar-content.ts';
 import { isNonNegativeInteger, parseChecksummedJson } from '../../../store/checksummed-json.ts';
 import { type LastIncluded, parseLastIncluded } from '../../../store/log/log-store.ts';
 import { scanWal } from '../../../store/log/wal-scan.ts';

@@ -4,8 +4,8 @@ import {
   decodeCalendar,
   findLastCalendarDate,
   formatDaySpan,
-} from '../../../../schedule/calendar-content.ts';
-import { stripCalendarNamespace } from '../../../../schedule/calendars.ts';
+} from '../../../../schedule/calendars/calendar-content.ts';
+import { stripCalendarNamespace } from '../../../../schedule/calendars/calendars.ts';
 import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';

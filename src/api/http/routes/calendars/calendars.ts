@@ -9,9 +9,9 @@ import {
   decodeCalendar,
   encodeCalendar,
   stripCalendarEvents,
-} from '../../../../schedule/calendar-content.ts';
-import { parseCalendar } from '../../../../schedule/calendar-formats/parse-calendar.ts';
-import { qualifyCalendarName, resolveCalendarName } from '../../../../schedule/calendars.ts';
+} from '../../../../schedule/calendars/calendar-content.ts';
+import { qualifyCalendarName, resolveCalendarName } from '../../../../schedule/calendars/calendars.ts';
+import { parseCalendar } from '../../../../schedule/calendars/formats/parse-calendar.ts';
 import type { Calendars } from '../../../../schedule/types.ts';
 import { CALENDAR_NAME_PATTERN, DATE_OR_RANGE_PATTERN } from '../../../../tasks/fields/field-codecs.ts';
 import type { TaskId } from '../../../../tasks/task.ts';

@@ -6,7 +6,7 @@ import type { NodeMetrics } from '../../../../node/observability/metrics.ts';
 import type { QueueMetrics } from '../../../../node/observability/queue-metrics.ts';
 import type { WorkerMetrics } from '../../../../node/observability/worker-backlog.ts';
 import { measureDisk } from '../../../../node/recovery/disk-access.ts';
-import { stripCalendarNamespace } from '../../../../schedule/calendars.ts';
+import { stripCalendarNamespace } from '../../../../schedule/calendars/calendars.ts';
 import { type CheckedRoute, defineRoute } from '../../route.ts';
 import { registerProcessMetrics } from './process-metrics.ts';
 

@@ -1,4 +1,4 @@
-import { hasWorkdaysOrEvents, stripCalendarEvents } from '../../../../schedule/calendar-content.ts';
+import { hasWorkdaysOrEvents, stripCalendarEvents } from '../../../../schedule/calendars/calendar-content.ts';
 import {
   ALL_NAMESPACES_CALENDARS_MAX,
   CALENDARS_CHARS_MAX,
