@@ -14,11 +14,11 @@ import { OverviewPage } from './overview/overview-page.tsx';
 import { createPageContext, type PageContext } from './page.ts';
 import { LazyResourcePage } from './resources/lazy-resource-page.tsx';
 import { parseRoute, type Route } from './route.ts';
+import { RunPage } from './runs/run-page.tsx';
 import { RunsPage } from './runs/runs-page.tsx';
 import { GlobalSearch } from './search/search.tsx';
-import { RunPage } from './tasks/run-page.tsx';
-import { EditTaskPage, NewTaskPage } from './tasks/task-editor.tsx';
-import { TaskList } from './tasks/task-list.tsx';
+import { EditTaskPage, NewTaskPage } from './tasks/editor/task-editor.tsx';
+import { TaskList } from './tasks/list/task-list.tsx';
 import { TaskPage } from './tasks/task-page.tsx';
 
 const SECTION_BY_PAGE: Readonly<Record<Route['page'], NavSection | null>> = {

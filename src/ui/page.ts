@@ -2,7 +2,7 @@ import { type ApiClient, createApiClient } from './api/client.ts';
 import { createSession, type Session, type TabChannel, type TabMessage, type TokenStorage } from './api/session.ts';
 import { clearResponseCache } from './api/use-fetch.ts';
 import { createLiveEvents, type LiveEvents } from './live/live-events.ts';
-import { clearDrafts } from './tasks/draft.ts';
+import { clearDrafts } from './tasks/editor/draft.ts';
 
 /** The services that every dashboard page uses: the API client, the user's session and the live event stream. */
 export interface PageContext {

@@ -7,16 +7,16 @@ import { describeEvent } from '../../src/ui/cluster/cluster-labels.ts';
 import { buildExecutionView } from '../../src/ui/debugger/inspector/task-views.ts';
 import { toChangeEvent } from '../../src/ui/debugger/trace-events.ts';
 import { summarizeWait } from '../../src/ui/runs/run-summary.ts';
-import { type BulkAction, runBulkAction } from '../../src/ui/tasks/bulk.ts';
-import { buildRunTimeline } from '../../src/ui/tasks/run-timeline.ts';
+import { buildRunTimeline } from '../../src/ui/runs/run-timeline.ts';
+import { seemsToAwaitUpstream } from '../../src/ui/runs/upstream-wait.ts';
 import {
   buildCreateRequest,
   buildPreviewRequest,
   buildUpdateRequest,
   DEFAULT_TASK_FORM,
   type TaskForm,
-} from '../../src/ui/tasks/task-form.ts';
-import { seemsToAwaitUpstream } from '../../src/ui/tasks/upstream-wait.ts';
+} from '../../src/ui/tasks/editor/task-form.ts';
+import { type BulkAction, runBulkAction } from '../../src/ui/tasks/list/bulk.ts';
 import { ATTEMPT_JSON, RUN_JSON, TASK_JSON } from '../support/response-fixtures.ts';
 import { Scenario } from '../tasks/scenario.ts';
 

@@ -5,13 +5,6 @@ import { describeAttemptError } from '../../src/tasks/runs/attempt-errors.ts';
 import type { Attempt } from '../../src/ui/api/responses.ts';
 import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
-import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from '../../src/ui/tasks/history-labels.ts';
-import {
-  buildBackfillRequest,
-  buildRunRequest,
-  describeBackfill,
-  validateBackfillRange,
-} from '../../src/ui/tasks/manual-runs.ts';
 import {
   attemptDurationMs,
   createNextAttemptFormatter,
@@ -21,7 +14,14 @@ import {
   formatExcerptTitle,
   getRetryAdvice,
   startDelayMs,
-} from '../../src/ui/tasks/run-labels.ts';
+} from '../../src/ui/runs/run-labels.ts';
+import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from '../../src/ui/tasks/history-labels.ts';
+import {
+  buildBackfillRequest,
+  buildRunRequest,
+  describeBackfill,
+  validateBackfillRange,
+} from '../../src/ui/tasks/manual-runs.ts';
 import { ATTEMPT_JSON } from '../support/response-fixtures.ts';
 
 const ATTEMPT: Attempt = {

@@ -7,8 +7,7 @@ import { mergeHeaders } from '../../src/tasks/fields/notification-field.ts';
 import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import type { TaskWithBody } from '../../src/ui/api/responses.ts';
-import { DEFAULT_TIMEOUT_TEXT } from '../../src/ui/tasks/policy-form.ts';
-import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../src/ui/tasks/schedule-text.ts';
+import { DEFAULT_TIMEOUT_TEXT } from '../../src/ui/tasks/editor/policy-form.ts';
 import {
   buildCreateRequest,
   buildPreviewRequest,
@@ -17,7 +16,8 @@ import {
   formatCurlCommand,
   type TaskForm,
   toTaskForm,
-} from '../../src/ui/tasks/task-form.ts';
+} from '../../src/ui/tasks/editor/task-form.ts';
+import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../src/ui/tasks/schedule-text.ts';
 import { randomizedTest } from '../support/randomized.ts';
 import { TASK_JSON } from '../support/response-fixtures.ts';
 

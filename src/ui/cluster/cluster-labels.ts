@@ -2,7 +2,7 @@ import type { MemberChange } from '../../tasks/cluster/cluster-history.ts';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse, Target } from '../api/responses.ts';
 import { formatDuration } from '../components/relative-time.ts';
 import type { LiveEvent } from '../live/live-events.ts';
-import { describeFailureReason } from '../tasks/run-labels.ts';
+import { describeFailureReason } from '../runs/run-labels.ts';
 import { formatTargetName } from './target-labels.ts';
 
 /** The short label of a live event, and the tone to show it in. */

@@ -3,7 +3,7 @@ import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Execution, Task } from '../api/responses.ts';
 import type { LiveEvent } from '../live/live-events.ts';
-import { formatHandlerMessage } from '../tasks/run-labels.ts';
+import { formatHandlerMessage } from '../runs/run-labels.ts';
 
 /** What a live event does not carry. */
 export interface EventSubject {

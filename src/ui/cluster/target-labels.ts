@@ -1,6 +1,6 @@
 import type { Target } from '../api/responses.ts';
 import { formatStartTime } from '../components/relative-time.ts';
-import { describeFailureReason } from '../tasks/run-labels.ts';
+import { describeFailureReason } from '../runs/run-labels.ts';
 
 export const formatTargetName = ({ target }: Pick<Target, 'target'>): string => target.replace(/^https?:\/\//, '');
 

@@ -8,7 +8,7 @@ import { NewTaskLink } from '../components/permission.tsx';
 import { NoTasksPlaceholder } from '../components/placeholders.tsx';
 import { type LiveEvent, useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
-import { OneTimeWork } from '../tasks/one-time-work.tsx';
+import { OneTimeWork } from '../tasks/list/one-time-work.tsx';
 import { ActivityPanel } from './activity.tsx';
 import { ClusterState, ClusterWarnings } from './cluster-state.tsx';
 import { HealthTiles } from './health-tiles.tsx';

@@ -12,8 +12,8 @@ import { Panel } from '../components/panel.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskName } from '../components/task-name.tsx';
 import type { PageContext } from '../page.ts';
+import { RunMarks } from '../runs/run-marks.tsx';
 import { NextRun } from '../tasks/next-run.tsx';
-import { RunMarks } from '../tasks/run-marks.tsx';
 
 const REFRESH_INTERVAL_MS = 10_000;
 const PAGE_SIZE = 20;

@@ -17,7 +17,7 @@ import { type Column, Table } from '../components/table.tsx';
 import { useTitle } from '../components/title.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runsUrl } from '../route.ts';
-import { describeFailureReason } from '../tasks/run-labels.ts';
+import { describeFailureReason } from '../runs/run-labels.ts';
 import { countUnpaused, formatPath, HTTP_TERMS, isSlow, JOB_TERMS, type TargetTerms } from './resource-labels.ts';
 import { Bar, countColumn, FetchStatus, listBacklogFigures, QueuesPanel } from './resource-parts.tsx';
 import { ResourceTasks } from './resource-tasks.tsx';

@@ -2,7 +2,7 @@ import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { formatTargetName } from '../cluster/target-labels.ts';
 import { pluralize } from '../components/numbers.ts';
-import { describeFailureReason } from '../tasks/run-labels.ts';
+import { describeFailureReason } from './run-labels.ts';
 
 type RunAndTaskCounts = FailureCausesResponse['retriable']['at_least_once'];
 type CauseKey = Pick<FailureCause, 'target' | 'reason' | 'job' | 'error_type'>;

@@ -1,8 +1,8 @@
 import { describeAttemptError } from '../../tasks/runs/attempt-errors.ts';
 import type { WaitReason } from '../../tasks/runs/waits.ts';
 import type { Execution } from '../api/responses.ts';
-import { formatHandlerMessage, formatStatus } from '../tasks/run-labels.ts';
-import { buildRunTimeline } from '../tasks/run-timeline.ts';
+import { formatHandlerMessage, formatStatus } from './run-labels.ts';
+import { buildRunTimeline } from './run-timeline.ts';
 
 /** The values that a table of runs shows for one run. */
 

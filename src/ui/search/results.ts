@@ -5,7 +5,7 @@ import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../clu
 import { formatTaskLabel } from '../components/names.ts';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { runUrl, taskListUrl } from '../route.ts';
-import { formatHandlerMessage, formatRunState, withoutStatus } from '../tasks/run-labels.ts';
+import { formatHandlerMessage, formatRunState, withoutStatus } from '../runs/run-labels.ts';
 
 /** One search result: a task or run that the node found, or a page or action from this file's static list. */
 export interface SearchResult {

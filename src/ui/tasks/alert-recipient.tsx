@@ -3,7 +3,7 @@ import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts'
 import type { Task } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
 import { useHasRole, useUser } from '../components/permission.tsx';
-import { formatRecipient } from './alert-form.ts';
+import { formatRecipient } from './editor/alert-form.ts';
 
 /** Names the recipient for tasks without `on_failure`. An older node does not report whether it has one. */
 export function useDefaultRecipientLabel(): string {

@@ -3,7 +3,7 @@ import type { Attempt, Execution } from '../api/responses.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
 import { ResponseExcerpt } from '../components/copy-button.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
-import { describeSendTime } from './run-delays.ts';
+import { describeSendTime } from '../runs/run-delays.ts';
 import {
   attemptDurationMs,
   createNextAttemptFormatter,
@@ -12,8 +12,8 @@ import {
   formatExcerptTitle,
   getRetryAdvice,
   splitExcerpt,
-} from './run-labels.ts';
-import { awaitsUpstream, listUnmetUpstream } from './upstream-wait.ts';
+} from '../runs/run-labels.ts';
+import { awaitsUpstream, listUnmetUpstream } from '../runs/upstream-wait.ts';
 
 interface NextAttemptProps {
   readonly execution: Execution;

@@ -1,6 +1,6 @@
 import { isRecord } from '../../lib/base/is-record.ts';
 import { parseJsonOrKeep } from '../../tasks/fields/field-codecs.ts';
-import { formatRecipient } from './alert-form.ts';
+import { formatRecipient } from './editor/alert-form.ts';
 
 /** Shows a mail task's message as rows of a description list. Its stored body is `{subject, text}`. */
 export function MailFacts({ url, bodyText }: { readonly url: string; readonly bodyText: string | null }) {

@@ -16,8 +16,8 @@ import { Panel } from '../components/panel.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { calendarUrl, limitUrl, runsUrl, targetUrl, taskListUrl } from '../route.ts';
 import { AlertRecipient } from './alert-recipient.tsx';
+import { POLICY_FIELDS, toPolicyForm } from './editor/policy-form.ts';
 import { MailFacts } from './mail-facts.tsx';
-import { POLICY_FIELDS, toPolicyForm } from './policy-form.ts';
 
 interface TaskDetailsProps {
   readonly client: ApiClient;

@@ -30,7 +30,7 @@ import { inspectorUrl, taskListUrl } from '../route.ts';
 import { MissingAlertWarning } from './alert-recipient.tsx';
 import { DependencyStrip } from './dependency-strip.tsx';
 import { DiagnosisAlert } from './diagnosis-alert.tsx';
-import { takeSaveWarnings } from './draft.ts';
+import { takeSaveWarnings } from './editor/draft.ts';
 import { RunBadge } from './executions.tsx';
 import { HeatMapPanel } from './heat-map.tsx';
 import {

@@ -9,10 +9,10 @@ import { Panel } from '../components/panel.tsx';
 import { EmptyState } from '../components/placeholders.tsx';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { runsUrl, runUrl } from '../route.ts';
+import { attemptDurationMs } from '../runs/run-labels.ts';
 import { TaskRunTable } from '../runs/run-table.tsx';
 import { AttemptList, NextAttempt } from './executions.tsx';
 import { JsonPanel } from './job-panels.tsx';
-import { attemptDurationMs } from './run-labels.ts';
 
 /** On a phone, each run takes a card, and the rest of the page is below the list. */
 const countListedRuns = (): number => (matchMedia('(max-width: 40rem)').matches ? 3 : 15);

@@ -2,8 +2,8 @@ import type { ApiClient } from '../api/client.ts';
 import type { Execution } from '../api/responses.ts';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { runUrl } from '../route.ts';
+import { awaitsUpstream } from '../runs/upstream-wait.ts';
 import { useUpstreamTask } from './upstream-task.ts';
-import { awaitsUpstream } from './upstream-wait.ts';
 
 interface UpstreamAdviceProps {
   readonly client: ApiClient;

@@ -6,7 +6,7 @@ import { formatState } from '../../components/badge.tsx';
 import { isLeaderless, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { formatTaskLabel } from '../../components/names.ts';
 import { useNamespacedPath, useSelectedNamespace } from '../../components/namespace.tsx';
-import { seemsToAwaitUpstream } from '../../tasks/upstream-wait.ts';
+import { seemsToAwaitUpstream } from '../../runs/upstream-wait.ts';
 
 /** Selects, labels and orders the tasks and runs of the actor list. */
 

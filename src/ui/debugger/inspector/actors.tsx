@@ -10,7 +10,7 @@ import { TaskName } from '../../components/task-name.tsx';
 import { useReloadOnEvent } from '../../live/live-events.ts';
 import type { PageContext } from '../../page.ts';
 import { runUrl, targetUrl } from '../../route.ts';
-import { describeOpenAttempt, type Sender, useSender } from '../../tasks/open-attempt.ts';
+import { describeOpenAttempt, type Sender, useSender } from '../../runs/open-attempt.ts';
 import type { ActorLink, ActorRef } from './actor-link.ts';
 import { ActorPanel } from './actor-panel.tsx';
 import type { ActorEvent } from './actor-view.ts';

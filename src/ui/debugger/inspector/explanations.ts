@@ -5,10 +5,10 @@ import type { Attempt, Execution, Task, TaskRecord } from '../../api/responses.t
 import { isolateBidi } from '../../components/names.ts';
 import { formatDateTimeWithZone } from '../../components/relative-time.ts';
 import { limitUrl } from '../../route.ts';
+import { formatHandlerMessage, formatStatus } from '../../runs/run-labels.ts';
+import { awaitsUpstream, describeUpstreamWait } from '../../runs/upstream-wait.ts';
 import { describeHealthCause, type Subject } from '../../tasks/health-cause.ts';
 import { describeRecordActor } from '../../tasks/history-labels.ts';
-import { formatHandlerMessage, formatStatus } from '../../tasks/run-labels.ts';
-import { awaitsUpstream, describeUpstreamWait } from '../../tasks/upstream-wait.ts';
 import type { RunTransition } from '../statechart/run-path.ts';
 import { formatActorLink } from './actor-link.ts';
 import type { Explanation } from './actor-view.ts';

@@ -1,17 +1,17 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { ApiClient } from '../api/client.ts';
-import type { RequestProblem } from '../api/problem.ts';
-import type { TaskWithRuns } from '../api/responses.ts';
-import { ProblemAlert } from '../components/alert.tsx';
-import { Button } from '../components/button.tsx';
-import { Dialog } from '../components/dialog.tsx';
-import { Menu } from '../components/menu.tsx';
-import { formatTaskLabel, isolateBidi } from '../components/names.ts';
-import { useNamespacedPath } from '../components/namespace.tsx';
-import type { TaskListFilter } from '../route.ts';
+import type { ApiClient } from '../../api/client.ts';
+import type { RequestProblem } from '../../api/problem.ts';
+import type { TaskWithRuns } from '../../api/responses.ts';
+import { ProblemAlert } from '../../components/alert.tsx';
+import { Button } from '../../components/button.tsx';
+import { Dialog } from '../../components/dialog.tsx';
+import { Menu } from '../../components/menu.tsx';
+import { formatTaskLabel, isolateBidi } from '../../components/names.ts';
+import { useNamespacedPath } from '../../components/namespace.tsx';
+import type { TaskListFilter } from '../../route.ts';
+import { WriteWarnings } from '../write-warnings.tsx';
 import { type BulkAction, type BulkActionScope, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
-import { WriteWarnings } from './write-warnings.tsx';
 
 const VERBS: readonly (readonly [verb: BulkAction, word: string])[] = [
   ['pause', 'Pause'],

@@ -1,9 +1,15 @@
 import { useEffect, useState } from 'preact/hooks';
-import { type ApiClient, type ApiResult, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../api/client.ts';
-import type { RequestProblem } from '../api/problem.ts';
-import type { BulkResponse, ResponseOf, Task } from '../api/responses.ts';
-import { pluralize } from '../components/numbers.ts';
-import type { TaskListFilter } from '../route.ts';
+import {
+  type ApiClient,
+  type ApiResult,
+  BULK_BATCH_SIZE,
+  type QueryParams,
+  sendWithRetries,
+} from '../../api/client.ts';
+import type { RequestProblem } from '../../api/problem.ts';
+import type { BulkResponse, ResponseOf, Task } from '../../api/responses.ts';
+import { pluralize } from '../../components/numbers.ts';
+import type { TaskListFilter } from '../../route.ts';
 import { getListKind, KIND_FILTERS, toListQuery } from './list-filters.ts';
 
 export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';

@@ -1,12 +1,12 @@
-import { TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
-import type { QueryParams } from '../api/client.ts';
-import type { TaskWithBody } from '../api/responses.ts';
-import { taskPathByKey } from '../api/task-path.ts';
+import { TIMING_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import type { QueryParams } from '../../api/client.ts';
+import type { TaskWithBody } from '../../api/responses.ts';
+import { taskPathByKey } from '../../api/task-path.ts';
+import { validateScheduleLength } from '../schedule-text.ts';
 import { type AlertForm, toAlertForm, toOnFailure } from './alert-form.ts';
 import { formatHeaderLines, parseHeaderLines, validateHeaderLines } from './header-lines.ts';
 import { findScheduleSource, namesInheritedSchedule, omitInheritedFields } from './inherited-schedule.ts';
 import { DEFAULT_POLICIES, diffField, diffPolicyFields, type PolicyForm, toPolicyForm } from './policy-form.ts';
-import { validateScheduleLength } from './schedule-text.ts';
 
 /** The values of the task form, all as text. */
 export interface TaskForm extends PolicyForm, AlertForm {

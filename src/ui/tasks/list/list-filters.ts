@@ -1,8 +1,8 @@
-import { tryParseJson } from '../../lib/text/try-parse-json.ts';
-import { matchesTagFilter, NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
-import type { QueryParams } from '../api/client.ts';
-import type { LiveEvent } from '../live/live-events.ts';
-import { type TaskListFilter, taskListUrl } from '../route.ts';
+import { tryParseJson } from '../../../lib/text/try-parse-json.ts';
+import { matchesTagFilter, NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
+import type { QueryParams } from '../../api/client.ts';
+import type { LiveEvent } from '../../live/live-events.ts';
+import { type TaskListFilter, taskListUrl } from '../../route.ts';
 
 /** The kinds of task that the list can show, by label. */
 export const KIND_FILTERS = {

@@ -1,7 +1,7 @@
-import { isRecord } from '../../lib/base/is-record.ts';
-import { formatFieldValue, getResetValue } from '../../tasks/fields/field-codecs.ts';
-import { type FieldName, TASK_FIELD_ENTRIES, TASK_FIELDS } from '../../tasks/fields/task-fields.ts';
-import type { Task } from '../api/responses.ts';
+import { isRecord } from '../../../lib/base/is-record.ts';
+import { formatFieldValue, getResetValue } from '../../../tasks/fields/field-codecs.ts';
+import { type FieldName, TASK_FIELD_ENTRIES, TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import type { Task } from '../../api/responses.ts';
 
 /**
  * The form values of the fields defined in task-fields.ts, plus `dst`, keyed by their API names. An empty string means

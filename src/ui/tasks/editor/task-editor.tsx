@@ -1,28 +1,28 @@
 import { useRef, useState } from 'preact/hooks';
-import { type ApiClient, randomIdempotencyKey } from '../api/client.ts';
-import type { RequestProblem } from '../api/problem.ts';
-import { type Preview, parseTaskResponse, type Task, type TaskWithBody } from '../api/responses.ts';
-import { type FetchState, useFetch } from '../api/use-fetch.ts';
-import { Alert, ProblemAlert } from '../components/alert.tsx';
-import { Button } from '../components/button.tsx';
-import { CopyButton } from '../components/copy-button.tsx';
-import { useDebounced } from '../components/debounced-filter.ts';
-import { InputField, SelectField, TextAreaField } from '../components/field.tsx';
-import { formatTaskLabel, isolateBidi } from '../components/names.ts';
-import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
-import { useUser } from '../components/permission.tsx';
-import { LoadingPage } from '../components/placeholders.tsx';
-import { TaskName } from '../components/task-name.tsx';
-import { useTitle } from '../components/title.ts';
-import type { PageContext } from '../page.ts';
+import { type ApiClient, randomIdempotencyKey } from '../../api/client.ts';
+import type { RequestProblem } from '../../api/problem.ts';
+import { type Preview, parseTaskResponse, type Task, type TaskWithBody } from '../../api/responses.ts';
+import { type FetchState, useFetch } from '../../api/use-fetch.ts';
+import { Alert, ProblemAlert } from '../../components/alert.tsx';
+import { Button } from '../../components/button.tsx';
+import { CopyButton } from '../../components/copy-button.tsx';
+import { useDebounced } from '../../components/debounced-filter.ts';
+import { InputField, SelectField, TextAreaField } from '../../components/field.tsx';
+import { formatTaskLabel, isolateBidi } from '../../components/names.ts';
+import { scopePath, useSelectedNamespace } from '../../components/namespace.tsx';
+import { useUser } from '../../components/permission.tsx';
+import { LoadingPage } from '../../components/placeholders.tsx';
+import { TaskName } from '../../components/task-name.tsx';
+import { useTitle } from '../../components/title.ts';
+import type { PageContext } from '../../page.ts';
+import { rescheduleIfPast, scheduleInTenMinutes, validateScheduleLength } from '../schedule-text.ts';
+import { SchedulePreview } from '../schedule-views.tsx';
 import { AlertFields } from './alert-fields.tsx';
 import { type ConcurrentChange, keepSaveWarnings, loadDraft, rebaseDraft, saveDraft, type TaskDraft } from './draft.ts';
 import { describeDefaultTimeout, formatPolicyPlaceholder, isForWorker } from './editor-defaults.ts';
 import { findScheduleSource, INHERITED_POLICIES } from './inherited-schedule.ts';
 import { PlaceholderWarnings } from './placeholder-warnings.tsx';
 import { POLICY_FIELDS } from './policy-form.ts';
-import { rescheduleIfPast, scheduleInTenMinutes, validateScheduleLength } from './schedule-text.ts';
-import { SchedulePreview } from './schedule-views.tsx';
 import {
   buildCreateRequest,
   buildPreviewRequest,

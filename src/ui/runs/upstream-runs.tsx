@@ -5,8 +5,8 @@ import { Badge } from '../components/badge.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { Panel } from '../components/panel.tsx';
 import { runUrl } from '../route.ts';
-import { UpstreamAdvice } from './upstream-advice.tsx';
-import { useUpstreamTask } from './upstream-task.ts';
+import { UpstreamAdvice } from '../tasks/upstream-advice.tsx';
+import { useUpstreamTask } from '../tasks/upstream-task.ts';
 import { awaitsUpstream, listUnmetUpstream, type UpstreamRun } from './upstream-wait.ts';
 
 const TONES: Readonly<Record<string, 'good' | 'bad' | 'warn'>> = {

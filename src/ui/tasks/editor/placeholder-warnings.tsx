@@ -1,5 +1,5 @@
-import { listPlaceholderWarnings, type TaskRequests } from '../../tasks/callbacks/literal-placeholders.ts';
-import { Alert } from '../components/alert.tsx';
+import { listPlaceholderWarnings, type TaskRequests } from '../../../tasks/callbacks/literal-placeholders.ts';
+import { Alert } from '../../components/alert.tsx';
 
 /** Shows, while the user types, the warnings that the API would return after saving. */
 export function PlaceholderWarnings(task: TaskRequests) {

@@ -1,8 +1,8 @@
 /** Describes what a task gets for a field that is left empty. */
-import { serializeDuration } from '../../lib/text/duration.ts';
-import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
-import { CRON_TIMEOUT_MAX_MS, DEFAULT_JOB_DEADLINE_MS } from '../../tasks/limits.ts';
-import type { Preview } from '../api/responses.ts';
+import { serializeDuration } from '../../../lib/text/duration.ts';
+import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
+import { CRON_TIMEOUT_MAX_MS, DEFAULT_JOB_DEADLINE_MS } from '../../../tasks/limits.ts';
+import type { Preview } from '../../api/responses.ts';
 import { DEFAULT_TIMEOUT_TEXT, type Policy } from './policy-form.ts';
 import type { TaskForm } from './task-form.ts';
 

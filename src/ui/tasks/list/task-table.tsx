@@ -1,16 +1,16 @@
-import type { CauseKind } from '../../tasks/health/health-states.ts';
-import type { TaskWithRuns } from '../api/responses.ts';
-import { StateBadge } from '../components/badge.tsx';
-import { HealthBadge } from '../components/health-badge.tsx';
-import { formatTaskLabel, isolateBidi } from '../components/names.ts';
-import { type Column, Table } from '../components/table.tsx';
-import { TaskName } from '../components/task-name.tsx';
-import { limitUrl, type TaskListFilter, targetUrl, taskListUrl } from '../route.ts';
+import type { CauseKind } from '../../../tasks/health/health-states.ts';
+import type { TaskWithRuns } from '../../api/responses.ts';
+import { StateBadge } from '../../components/badge.tsx';
+import { HealthBadge } from '../../components/health-badge.tsx';
+import { formatTaskLabel, isolateBidi } from '../../components/names.ts';
+import { type Column, Table } from '../../components/table.tsx';
+import { TaskName } from '../../components/task-name.tsx';
+import { limitUrl, type TaskListFilter, targetUrl, taskListUrl } from '../../route.ts';
+import { countsAsFailed, NewestRun, RunMarks } from '../../runs/run-marks.tsx';
+import { seemsToAwaitUpstream } from '../../runs/upstream-wait.ts';
+import { NextRun } from '../next-run.tsx';
+import { ScheduleText } from '../schedule-views.tsx';
 import type { TaskSelection } from './bulk.ts';
-import { NextRun } from './next-run.tsx';
-import { countsAsFailed, NewestRun, RunMarks } from './run-marks.tsx';
-import { ScheduleText } from './schedule-views.tsx';
-import { seemsToAwaitUpstream } from './upstream-wait.ts';
 
 interface TaskTableProps {
   readonly label: string;

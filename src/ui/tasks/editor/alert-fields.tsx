@@ -1,15 +1,15 @@
 import { useState } from 'preact/hooks';
-import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
-import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../tasks/notifications/formats.ts';
-import type { ApiClient } from '../api/client.ts';
-import { Alert, ProblemAlert } from '../components/alert.tsx';
-import { Button } from '../components/button.tsx';
-import { InputField, SelectField, TextAreaField } from '../components/field.tsx';
-import { scopePath } from '../components/namespace.tsx';
+import { isMailUrl } from '../../../tasks/callbacks/mail-url.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../../tasks/notifications/formats.ts';
+import type { ApiClient } from '../../api/client.ts';
+import { Alert, ProblemAlert } from '../../components/alert.tsx';
+import { Button } from '../../components/button.tsx';
+import { InputField, SelectField, TextAreaField } from '../../components/field.tsx';
+import { scopePath } from '../../components/namespace.tsx';
+import { describeAttempt } from '../../runs/run-labels.ts';
+import { useDefaultRecipientLabel } from '../alert-recipient.tsx';
 import { toOnFailure } from './alert-form.ts';
-import { useDefaultRecipientLabel } from './alert-recipient.tsx';
 import { PlaceholderWarnings } from './placeholder-warnings.tsx';
-import { describeAttempt } from './run-labels.ts';
 import { type AlertTest, type AlertTestResult, sendTestAlert } from './send-test-alert.ts';
 import { type FieldsProps, findErrorUnderPath } from './task-form.ts';
 

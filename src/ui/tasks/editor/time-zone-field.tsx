@@ -1,9 +1,9 @@
 import { useId } from 'preact/hooks';
-import type { ApiClient } from '../api/client.ts';
-import type { Preview } from '../api/responses.ts';
-import { useFetch } from '../api/use-fetch.ts';
-import { Button } from '../components/button.tsx';
-import { InputField } from '../components/field.tsx';
+import type { ApiClient } from '../../api/client.ts';
+import type { Preview } from '../../api/responses.ts';
+import { useFetch } from '../../api/use-fetch.ts';
+import { Button } from '../../components/button.tsx';
+import { InputField } from '../../components/field.tsx';
 
 const ZONES: readonly string[] = Intl.supportedValuesOf('timeZone');
 const BROWSER_ZONE: string = new Intl.DateTimeFormat().resolvedOptions().timeZone;

@@ -1,5 +1,5 @@
-import { TASK_FIELDS, TIMING_FIELDS } from '../../tasks/fields/task-fields.ts';
-import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
+import { TASK_FIELDS, TIMING_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import { INHERITED_SCHEDULE } from '../../../tasks/upstream/upstream.ts';
 import { DEFAULT_POLICIES, type PolicyForm } from './policy-form.ts';
 
 /** How the task form treats a schedule that is inherited from an upstream task. */

@@ -1,7 +1,7 @@
-import { ok, refused } from '../../lib/base/result.ts';
-import { findLastEndedAttempt, waitForTestRun } from '../../tasks/notifications/wait-for-test.ts';
-import type { ApiClient, ApiResult } from '../api/client.ts';
-import type { Attempt, ResponseOf, Task } from '../api/responses.ts';
+import { ok, refused } from '../../../lib/base/result.ts';
+import { findLastEndedAttempt, waitForTestRun } from '../../../tasks/notifications/wait-for-test.ts';
+import type { ApiClient, ApiResult } from '../../api/client.ts';
+import type { Attempt, ResponseOf, Task } from '../../api/responses.ts';
 
 export interface AlertTest {
   /** The path of the test route in the task's namespace. */

@@ -1,6 +1,6 @@
-import { isMailUrl, MAIL_SCHEME } from '../../tasks/callbacks/mail-url.ts';
-import type { NotificationFormat } from '../../tasks/notifications/formats.ts';
-import type { Task } from '../api/responses.ts';
+import { isMailUrl, MAIL_SCHEME } from '../../../tasks/callbacks/mail-url.ts';
+import type { NotificationFormat } from '../../../tasks/notifications/formats.ts';
+import type { Task } from '../../api/responses.ts';
 import { formatHeaderLines, parseHeaderLines } from './header-lines.ts';
 
 /** The form values of `on_failure`. They are separate, so that concurrent changes are merged one by one. */

@@ -1,4 +1,4 @@
-import { setNewest } from '../../lib/collections/recent-map.ts';
+import { setNewest } from '../../../lib/collections/recent-map.ts';
 import type { TaskForm } from './task-form.ts';
 
 /** The unsaved input of a task form, and the task values that the form started with. */
