@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ELECTION_TIMEOUT_MIN_MS, RAFT_HEARTBEAT_INTERVAL_MS } from '../../src/node/replication/limits.ts';
 import { Replica } from '../../src/node/replication/replica.ts';
-import { SenderPool } from '../../src/node/scheduler/sender-pool.ts';
+import { SenderPool } from '../../src/node/scheduler/senders/sender-pool.ts';
 import { IDLE_AFTER_HEARTBEATS, IDLE_HEARTBEAT_FACTOR } from '../../src/raft/limits.ts';
 import { startSteppedCluster } from '../harness/stepped-cluster.ts';
 

@@ -13,7 +13,7 @@ import { proposeAsync } from '../replication/proposal-queue.ts';
 import { formatHolderKey } from '../scheduler/limiters/claim-holders.ts';
 import { FAILOVER_GRACE_MS, NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
-import type { HolderStatus } from '../scheduler/sender-pool.ts';
+import type { HolderStatus } from '../scheduler/senders/sender-pool.ts';
 import { SUCCESS_MONITOR_NAME } from './alerts/success-monitor.ts';
 import { adoptOpenClaims, reclaimLostClaims } from './failover.ts';
 import { LOST_CLAIMS_POLL_INTERVAL_MS } from './limits.ts';

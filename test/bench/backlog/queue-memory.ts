@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { QUEUE_LIMITS } from '../../../src/node/scheduler/limits.ts';
 import { SHARED_QUEUE_KEY } from '../../../src/node/scheduler/queues/queue-key.ts';
 import { RunQueues } from '../../../src/node/scheduler/queues/run-queues.ts';
-import { WaitTracker } from '../../../src/node/scheduler/wait-tracker.ts';
+import { WaitTracker } from '../../../src/node/scheduler/waits/wait-tracker.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 
 function usedBytes(): number {

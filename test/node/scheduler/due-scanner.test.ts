@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { PendingDecisions } from '../../../src/node/scheduler/claims/pending-decisions.ts';
 import { DueScanner } from '../../../src/node/scheduler/due-scanner.ts';
 import { RUN_LIST_PAGE_SIZE } from '../../../src/node/scheduler/limits.ts';
-import { PendingDecisions } from '../../../src/node/scheduler/pending-decisions.ts';
 import { SHARED_QUEUE_KEY } from '../../../src/node/scheduler/queues/queue-key.ts';
 import { RowLoader } from '../../../src/node/scheduler/row-loader.ts';
 import { compareDuePositions } from '../../../src/store/state/positions.ts';

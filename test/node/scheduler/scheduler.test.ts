@@ -5,7 +5,7 @@ import type { Replica } from '../../../src/node/replication/replica.ts';
 import { SEND_LEASE_EXPIRY_WAIT_MS } from '../../../src/node/scheduler/limits.ts';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { Scheduler } from '../../../src/node/scheduler/scheduler.ts';
-import type { SenderPool } from '../../../src/node/scheduler/sender-pool.ts';
+import type { SenderPool } from '../../../src/node/scheduler/senders/sender-pool.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import type { EntryContent } from '../../../src/tasks/log/entry.ts';
 import { createHealthyTargetDeps } from '../../support/healthy-targets.ts';

@@ -7,7 +7,7 @@ import type { Sender } from '../../../src/node/delivery/http/sender.ts';
 import type { Replica } from '../../../src/node/replication/replica.ts';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { Scheduler } from '../../../src/node/scheduler/scheduler.ts';
-import type { SenderPool } from '../../../src/node/scheduler/sender-pool.ts';
+import type { SenderPool } from '../../../src/node/scheduler/senders/sender-pool.ts';
 import type { Projection } from '../../../src/store/state/projection.ts';
 import { OK_RESPONSE } from '../../support/dispatcher-harness.ts';
 import { createHealthyTargetDeps } from '../../support/healthy-targets.ts';

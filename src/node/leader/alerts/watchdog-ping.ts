@@ -2,7 +2,7 @@ import type { Clock } from '../../../lib/base/clock.ts';
 import { createProbeRequest } from '../../delivery/http/probe-request.ts';
 import type { Sender } from '../../delivery/http/sender.ts';
 import type { Replica } from '../../replication/replica.ts';
-import type { SenderPool } from '../../scheduler/sender-pool.ts';
+import type { SenderPool } from '../../scheduler/senders/sender-pool.ts';
 import type { LeaderEvents } from '../events.ts';
 import { WATCHDOG_PING_INTERVAL_MS, WATCHDOG_PING_TIMEOUT_MS } from '../limits.ts';
 import type { LeaderService, NextDelayMs } from '../service-runner.ts';

@@ -1,0 +1,357 @@
+import type { Projection } from '../../../store/state/projection.ts';
+import { destinationOf } from '../../../tasks/callbacks/destination.ts';
+import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
+import { jobsResumedAtMs } from '../../../tasks/cluster/settings.ts';
+import type { Execution } from '../../../tasks/execution.ts';
+import { MISFIRE_AFTER_MS } from '../../../tasks/limits.ts';
+import type { LogDecision } from '../../../tasks/log/entry.ts';
+import { decideJobSettings } from '../../../tasks/notifications/job-settings.ts';
+import { replanStaleDueTime } from '../../../tasks/occurrences/calendar-change.ts';
+import { nextPollAtMs, restrictToCurrentSchedule } from '../../../tasks/occurrences/due-times.ts';
+import { replanAfterForwardStep } from '../../../tasks/occurrences/replan.ts';
+import { decideSupersededRetry } from '../../../tasks/retries/backlog-policy.ts';
+import { isAwaitingRetry } from '../../../tasks/retries/retry-policy.ts';
+import type { ClaimContext } from '../../../tasks/runs/claim.ts';
+import { mayBePreclaimed } from '../../../tasks/runs/preclaim.ts';
+import { decideReplacedRetry } from '../../../tasks/runs/replaced-retry.ts';
+import { isReplacedRetry } from '../../../tasks/runs/replaced-runs.ts';
+import type { EndedRun } from '../../../tasks/runs/unsent-runs.ts';
+import type { Task, TaskId } from '../../../tasks/task.ts';
+import { awaitsUpstream } from '../../../tasks/upstream/upstream.ts';
+import { IDLE_WORKER_PRESENCE_MS } from '../../delivery/limits.ts';
+import type { NotificationAppender } from '../../delivery/outcome-deciders.ts';
+import { decideMissingReport, type MissingReportOptions } from '../jobs/missing-reports.ts';
+import { BACKLOG_EXPIRY_RETRY_MS, ON_TIME_THRESHOLD_MS, SHUTDOWN_SLOW_REQUEST_MS } from '../limits.ts';
+import { type QueueKey, type QueuePosition, toUncheckedKey, withGroup } from '../queues/queue-key.ts';
+import type { QueuePlacement } from '../queues/queue-table.ts';
+import type { QueuedRun } from '../queues/run-queues.ts';
+import { type Admission, type AdmissionView, admit, type DueRun, type EvaluationContext } from './admission.ts';
+import { type ProposerParts, proposeClaim, proposeDecision, proposePreclaim } from './claim-proposer.ts';
+import { chooseSlotQueue, decideRetryStep, type RoutedRun } from './routing.ts';
+
+export interface ClaimerOptions {
+  readonly projection: Pick<Projection, 'entities'>;
+  readonly appendNotifications: NotificationAppender;
+  readonly generateKey: () => string;
+  readonly reports: MissingReportOptions;
+  readonly hasTestClock: boolean;
+}
+
+/** Collects the facts about a due run, passes them to `admit`, and claims, ends or requeues the run accordingly. */
+export class Claimer {
+  readonly #parts: ProposerParts;
+  readonly #options: ClaimerOptions;
+  readonly #view: AdmissionView;
+  /** Tasks that get no more claims during a graceful shutdown. Null until the shutdown begins. */
+  #excluded: Set<TaskId> | null = null;
+
+  constructor(parts: ProposerParts, options: ClaimerOptions) {
+    this.#parts = parts;
+    this.#options = options;
+    this.#view = {
+      ...parts,
+      hasTestClock: options.hasTestClock,
+      hasReportKey: () => options.projection.entities.meta().reportKey !== undefined,
+      slotKeyOf: (due) => chooseSlotQueue(due, parts),
+    };
+  }
+
+  /**
+   * Called during a graceful shutdown when no other node can send. Stops claiming for tasks with slow requests and for
+   * `at_most_once` tasks. Returns whether any request that was in flight at `sinceMs` is still in flight.
+   */
+  drainSlowRequests(sinceMs: number, monotonicMs: number): boolean {
+    const inFlight = this.#parts.limiter.list().filter(({ slot }) => slot !== null && slot.state !== 'ahead');
+    this.#excluded ??= new Set();
+    for (const claim of inFlight)
+      if (claim.sinceMs <= monotonicMs - SHUTDOWN_SLOW_REQUEST_MS) this.#excluded.add(claim.taskId);
+    return inFlight.some((claim) => claim.sinceMs <= sinceMs);
+  }
+
+  /** Claims, ends or requeues the run at the head of a queue. Its rows must be in memory. */
+  decide(queued: QueuedRun, given: EvaluationContext): void {
+    const found = this.#describe(queued, this.#options.projection.entities.task(queued.position.taskId), given);
+    if (found === null) return;
+    const outageContext = withOutage(found, given);
+    const { task, execution } = found;
+    if (execution === undefined) {
+      if (!this.#requeueBehindEarlierRun(found) && !this.#endStaleRunsFirst(found, outageContext))
+        this.#execute(found, admit(found, this.#view, outageContext), outageContext);
+      return;
+    }
+    if (this.#endIfStale(task, execution, outageContext)) return;
+    const retry = this.#advanceRetry(found, execution, given.nowMs);
+    if (retry === null) return;
+    const due = { ...found, ...retry };
+    const context = { ...outageContext, isWaitingForTarget: true } as const;
+    this.#execute(due, admit(due, this.#view, context), context);
+  }
+
+  /**
+   * Evaluates a job whose creation is only proposed, and returns whether a decision about it is in flight afterwards.
+   * The creation can still be rejected, so a job that has to wait joins no queue.
+   */
+  decideProposed(task: Task, position: QueuePosition, given: EvaluationContext): boolean {
+    const { router, pending } = this.#parts;
+    const due = this.#describe({ position, key: router.initialKey(task.definition, null) }, task, given);
+    if (due !== null) {
+      const context = withOutage(due, given);
+      const admission = admit(due, this.#view, context);
+      if (admission.kind !== 'wait' && admission.kind !== 'wait-at-gate' && admission.kind !== 'park')
+        this.#execute(due, admission, context);
+    }
+    return pending.has(position);
+  }
+
+  /** Returns null if the run is not to be evaluated: its position is stale, or something else has to happen first. */
+  #describe({ position, key }: QueuedRun, stored: Task | undefined, context: EvaluationContext): DueRun | null {
+    const { health, holds, router, workers, retries, pending } = this.#parts;
+    const { entities } = this.#options.projection;
+    const { taskId, run } = position;
+    // Resuming a paused task queues its runs again.
+    if (stored?.state !== 'scheduled' || pending.has(position)) return null;
+    const { definition } = stored;
+    if (this.#excluded !== null && (this.#excluded.has(taskId) || definition.delivery === 'at_most_once')) return null;
+    const execution = run === null ? undefined : entities.execution(taskId, run);
+    if (run !== null && (execution === undefined || awaitsUpstream(execution))) return null;
+    if (execution !== undefined && isReplacedRetry(stored, execution))
+      return this.#propose(position, decideReplacedRetry(stored, execution, context), stored, execution);
+    const meta = entities.meta();
+    const replanned =
+      run === null
+        ? (replanAfterForwardStep(stored, meta, context.planner) ?? replanStaleDueTime(stored, meta, context))
+        : null;
+    if (replanned !== null) return this.#propose(position, replanned, stored);
+    const destination = destinationOf(definition);
+    const { app } = destination;
+    const configured = run === null ? decideJobSettings(stored, app, this.#parts.polls) : null;
+    if (configured !== null) return this.#propose(position, configured, stored);
+    if (app !== null && hasLargeBody(stored)) this.#parts.polls?.closeReservedPolls(app);
+    const hold =
+      app === null
+        ? destination.job && holds.holdOfEndpointJob(destination.job, context.nowMs)
+        : holds.holdOf(app, router.jobTypeOf(definition), context.nowMs);
+    const task = restrictToCurrentSchedule(stored);
+    const queued = { position: withGroup(position, definition), key, task, execution, isOnSchedule: false };
+    if (app !== null && hold === null && workers.of(app) === 0 && !workers.isPolling(app)) {
+      if (this.#awaitsReconnection(queued, context.nowMs)) return null;
+      health.onNoWorker(definition, context.nowMs);
+    }
+    const breaker = hold === null ? health.breakerOf(definition) : null;
+    const resumedAtMs = jobsResumedAtMs(meta, destination.job?.app ?? app);
+    return { ...queued, app, hold, breaker, isTrial: breaker !== null && retries.isTrial(position), resumedAtMs };
+  }
+
+  /** Executes the next step of a run's further attempt. Returns null if the run has gone back to a queue. */
+  #advanceRetry(due: DueRun, execution: Execution, nowMs: number): Pick<DueRun, 'isOnSchedule'> | null {
+    const { position, key, task } = due;
+    const { queues, retries, scanner, waits } = this.#parts;
+    const step = decideRetryStep(due, execution, nowMs);
+    switch (step.kind) {
+      case 'evaluate':
+        if (step.usesBudget) key.gate?.take(nowMs);
+        return { isOnSchedule: step.isOnSchedule };
+      case 'evaluate-early':
+        waits.onEarlyRetry(position, nowMs);
+        return { isOnSchedule: false };
+      case 'too-early':
+        queues.put(key, { ...position, dueAtMs: step.untilMs }, 'blocked');
+        return null;
+      case 'back-off':
+        waits.onBackoffResumed(position);
+        if (retries.queueRetry(task, execution, nowMs, true)) return null;
+        // No backoff queue has taken it, so it continues without a retry budget.
+        if (step.isDue) return { isOnSchedule: true };
+        scanner.refresh(task.taskId, execution.run);
+        return null;
+      case 'not-due':
+        scanner.refresh(task.taskId, execution.run);
+        return null;
+    }
+  }
+
+  #execute(due: DueRun, admission: ReturnType<typeof admit>, context: EvaluationContext): void {
+    const { retries, queues, health } = this.#parts;
+    const { position, task, execution, breaker } = due;
+    const { nowMs } = context;
+    if (admission.passesGate === true && breaker !== null) {
+      breaker.gate.take(nowMs);
+      if (breaker.state === 'down') retries.allowTrial(position);
+    }
+    const needsSlot = admission.kind === 'claim' || admission.kind === 'wait';
+    if (needsSlot && due.app === null && !health.isIdle && retries.queueInWindow(due, nowMs)) return;
+    switch (admission.kind) {
+      case 'claim':
+        if (due.app !== null && due.key.jobType === null) queues.shares.onOverflowStarted(due.app);
+        if (execution === undefined || !due.isOnSchedule || retries.admitClaim(task, execution, nowMs))
+          proposeClaim(this.#parts, due, admission.key, admission.count, context);
+        return;
+      case 'decide':
+        this.#propose(position, admission.decision, task, admission.run);
+        return;
+      case 'report-overdue': {
+        const decision = execution && decideMissingReport(task, execution, nowMs, this.#options.reports);
+        if (decision !== undefined) proposeDecision(this.#parts, position, decision);
+        return;
+      }
+      case 'needs-report-key': {
+        const events = [{ type: 'ReportKeyChosen', reportKey: this.#options.generateKey() }] as const;
+        proposeDecision(this.#parts, position, { requires: [], events, by: 'schedule' });
+        return;
+      }
+      case 'wait-at-gate':
+        retries.queueAtGate(
+          position,
+          task,
+          execution,
+          admission.gateOwner,
+          Math.max(admission.untilMs, nowMs + BACKLOG_EXPIRY_RETRY_MS),
+          nowMs,
+        );
+        return;
+      case 'park':
+        this.#park(due, admission, nowMs);
+        return;
+      case 'wait':
+        this.#requeue(due, admission, nowMs);
+    }
+  }
+
+  #park(due: DueRun, { key, untilMs }: Extract<Admission, { kind: 'park' }>, nowMs: number): void {
+    const { queues, retries } = this.#parts;
+    const to = queues.groups.park(key, queuedPosition(due), due.task.definition, nowMs);
+    retries.onGroupFull(due.position, Math.max(untilMs, nowMs + BACKLOG_EXPIRY_RETRY_MS));
+    if (queues.policy.blockerOf(to) === null) this.#postpone(due, toUncheckedKey(key), nowMs);
+  }
+
+  #requeue(due: DueRun, { key, cause }: Extract<Admission, { kind: 'wait' }>, nowMs: number): void {
+    const { queues, limits, running } = this.#parts;
+    if (cause === 'handler') {
+      running.awaitHandler(due.task, due.position.run);
+      this.#postpone(due, key, nowMs);
+      return;
+    }
+    // An overflow queue mixes targets (`queue-table.ts`), so it cannot wait for the slot of one.
+    const needsOwnQueue = cause === 'no_slot' && limits.blockerOf(key) === null;
+    const to = queues.put(key, queuedPosition(due), needsOwnQueue ? 'blocked' : placementOf(due, nowMs));
+    if (cause === 'order' ? to.kind === 'unchecked' : queues.policy.blockerOf(to) === null)
+      this.#postpone(due, to, nowMs);
+  }
+
+  /** Postpones a run whose queue would otherwise offer it again immediately (Q6). */
+  #postpone({ position }: QueuedRun, key: QueueKey, nowMs: number): void {
+    this.#parts.queues.put(key, { ...position, dueAtMs: nowMs + BACKLOG_EXPIRY_RETRY_MS }, 'blocked');
+  }
+
+  #propose(position: QueuePosition, decision: LogDecision, task: Task, ended?: EndedRun): null {
+    const { appendNotifications } = this.#options;
+    proposeDecision(this.#parts, position, ended ? appendNotifications(decision, task, ended) : decision);
+    return null;
+  }
+
+  /**
+   * Right after a leader change, workers may only seem absent (I16). The next run of a recurring task would then
+   * supersede one that is late, so such a run is postponed. Returns whether it was.
+   */
+  #awaitsReconnection(due: RoutedRun, nowMs: number): boolean {
+    const { presentSinceMs, schedulingSinceMs } = this.#parts.uptime;
+    const isNewLeader =
+      schedulingSinceMs < presentSinceMs && Math.abs(nowMs - presentSinceMs) < IDLE_WORKER_PRESENCE_MS;
+    const isLate = due.execution !== undefined || nowMs - (due.task.nextAtMs ?? nowMs) > MISFIRE_AFTER_MS;
+    if (!isNewLeader || !isLate || due.task.definition.schedule.kind === 'once') return false;
+    this.#postpone(due, toUncheckedKey(chooseSlotQueue(due, this.#parts)), nowMs);
+    return true;
+  }
+
+  #endIfStale(task: Task, execution: Execution, context: EvaluationContext): boolean {
+    const { health, pending } = this.#parts;
+    const { taskId, run, scheduledAtMs } = execution;
+    const routeState = isAwaitingRetry(execution) ? health.namespaceRouteOf(task.definition) : undefined;
+    const ended = decideSupersededRetry(task, execution, context, routeState?.streak.isOutage === true);
+    if (ended === null) return false;
+    if (routeState?.gate.oldestScheduledAtMs === scheduledAtMs)
+      routeState.gate.oldestScheduledAtMs = Number.POSITIVE_INFINITY;
+    const position = { dueAtMs: context.nowMs, taskId, run };
+    if (!pending.has(position)) this.#propose(position, ended.decision, task, ended.run);
+    return true;
+  }
+
+  /**
+   * Ends the stale retries of a task before `overlap` or `max_runs` is applied to its next run. Ending a retry
+   * refreshes the task. Returns whether the next run has to wait.
+   */
+  #endStaleRunsFirst(due: DueRun, context: EvaluationContext): boolean {
+    const { rows, scanner } = this.#parts;
+    const { taskId, definition, openRuns } = due.task;
+    if (definition.overlap === 'allow' && definition.maxRuns === undefined) return false;
+    const open = openRuns.map((run) => ({ taskId, run }));
+    if (!open.every((run) => rows.isLoaded(run))) {
+      rows.load([...open, due.position], () => scanner.refresh(taskId, null));
+      return true;
+    }
+    const executions = openRuns.flatMap((run) => this.#options.projection.entities.execution(taskId, run) ?? []);
+    const isEnding = executions.filter((execution) => this.#endIfStale(due.task, execution, context)).length > 0;
+    if (isEnding) this.#postpone(due, toUncheckedKey(chooseSlotQueue(due, this.#parts)), context.nowMs);
+    return isEnding;
+  }
+
+  /**
+   * Requeues a due time behind an earlier run of its task, so that after a failover the reclaimed run is sent first.
+   * Returns whether it did.
+   */
+  #requeueBehindEarlierRun({ position, key, task }: DueRun): boolean {
+    const { queues } = this.#parts;
+    if (key.kind === 'unchecked') return false;
+    for (const run of task.openRuns) {
+      const earlier = queues.find(task.taskId, run);
+      if (earlier?.key.kind !== 'unchecked' || earlier.position.dueAtMs >= position.dueAtMs) continue;
+      queues.put(earlier.key, position);
+      return true;
+    }
+    return false;
+  }
+
+  /** Preclaims a run, or else moves it to another queue, so that it does not block the preclaims of later runs. */
+  tryPreclaim({ position, key: from }: QueuedRun, context: ClaimContext): void {
+    const { limiter, health, queues, pending } = this.#parts;
+    const { entities } = this.#options.projection;
+    const task = entities.task(position.taskId);
+    if (task?.state !== 'scheduled' || pending.has(position)) return;
+    const key = chooseSlotQueue({ position, key: from, task, execution: undefined, isOnSchedule: false }, this.#parts);
+    const mayClaim =
+      position.run === null &&
+      nextPollAtMs(task) === position.dueAtMs &&
+      mayBePreclaimed(task.definition) &&
+      // After a backward clock step, log time may be past this due time, and the run would be sent immediately.
+      entities.meta().logTimeMs < position.dueAtMs &&
+      // The leader cannot know which workers will be free at the due time.
+      key.app === null &&
+      // Only the evaluation at the due time applies the pause of a job type.
+      key.jobType === null &&
+      health.breakerOf(task.definition) === null &&
+      limiter.freeForTask(key, task.taskId) > 0;
+    if (mayClaim && proposePreclaim(this.#parts, position, task, key, context)) return;
+    const hasOwnLane = mayClaim && key.lane !== from.lane && from.target !== null;
+    queues.put(hasOwnLane ? key : toUncheckedKey(key), position);
+  }
+}
+
+const withOutage = ({ breaker }: DueRun, context: EvaluationContext): EvaluationContext =>
+  breaker === null ? context : { ...context, waitedSinceMs: context.nowMs, awaySinceMs: breaker.sinceMs };
+
+/** Classifies a run as `bulk` (part of a backlog) if it is late or comes from an overflow queue. */
+const placementOf = ({ position, key }: DueRun, nowMs: number): QueuePlacement =>
+  key.target === null || nowMs - position.dueAtMs >= ON_TIME_THRESHOLD_MS ? 'bulk' : 'normal';
+
+/**
+ * Returns the queue position of a run. A withheld or lost attempt has already waited once, so it goes before runs that
+ * became due later. A deferred run has given up its place.
+ */
+function queuedPosition({ position, execution }: DueRun): QueuePosition {
+  const last = execution?.attempts.at(-1);
+  if (execution === undefined || (last?.result !== 'lost' && last?.result !== 'withheld')) return position;
+  const isFirst = execution.trigger === 'schedule' && execution.failures === 0;
+  const dueAtMs = execution.releasedAtMs ?? execution.scheduledAtMs;
+  const sinceMs = Math.max(isFirst ? dueAtMs : last.claimedAtMs, execution.deferral?.untilMs ?? 0);
+  return { ...position, dueAtMs: Math.min(position.dueAtMs, sinceMs) };
+}
