@@ -5,7 +5,7 @@ import { JobReportHandler } from '../../../src/node/service/job-reports.ts';
 import { formatSecretReference } from '../../../src/tasks/callbacks/redact-secrets.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { ERROR_STACK_BYTES_MAX, ERROR_TYPE_CHARS_MAX, JOB_MESSAGE_CHARS_MAX } from '../../../src/tasks/limits.ts';
-import { GroupScenario } from '../../tasks/group-scenario.ts';
+import { GroupScenario } from '../../tasks/notifications/group-scenario.ts';
 import { draft } from '../../tasks/scenario.ts';
 
 const KEY = formatSecretReference('key');

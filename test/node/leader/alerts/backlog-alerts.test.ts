@@ -8,7 +8,7 @@ import {
   OUTAGE_NOTIFICATION_INTERVAL_MS,
 } from '../../../../src/node/leader/limits.ts';
 import { NOTIFICATION_TAG } from '../../../../src/tasks/notifications/notification-tag.ts';
-import { CHAT, GroupScenario } from '../../../tasks/group-scenario.ts';
+import { CHAT, GroupScenario } from '../../../tasks/notifications/group-scenario.ts';
 
 const MAIL = { url: 'mailto:ops@example.com' };
 const TEAMS = { ...CHAT, format: 'teams' };

@@ -4,7 +4,7 @@ import { createTaskIdGenerator } from '../../../../src/node/delivery/outcome-dec
 import { OutageNotifier } from '../../../../src/node/leader/alerts/outage-notifier.ts';
 import { OUTAGE_NOTIFY_AFTER_MS, RECOVERY_NOTIFY_AFTER_MS } from '../../../../src/node/leader/limits.ts';
 import { TrackedRoute } from '../../../../src/node/scheduler/breaker/route.ts';
-import { GroupScenario } from '../../../tasks/group-scenario.ts';
+import { GroupScenario } from '../../../tasks/notifications/group-scenario.ts';
 
 const TEN_MINUTES_MS = 600_000;
 const ORDERS = 'https://app.example/orders';

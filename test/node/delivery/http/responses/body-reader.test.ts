@@ -18,7 +18,7 @@ import { type ExposedSecrets, formatSecretReference } from '../../../../../src/t
 import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-field.ts';
 import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';
-import { GroupScenario } from '../../../../tasks/group-scenario.ts';
+import { GroupScenario } from '../../../../tasks/notifications/group-scenario.ts';
 import { draft, responseOutcome } from '../../../../tasks/scenario.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startHttpTarget } from '../test-servers.ts';

@@ -11,7 +11,7 @@ import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-f
 import { NOTIFICATION_TAG } from '../../../../../src/tasks/notifications/notification-tag.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';
 import { isThorough } from '../../../../support/thorough.ts';
-import { GroupScenario } from '../../../../tasks/group-scenario.ts';
+import { GroupScenario } from '../../../../tasks/notifications/group-scenario.ts';
 import { draft, responseOutcome, Scenario } from '../../../../tasks/scenario.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startHttpTarget } from '../test-servers.ts';

@@ -1,0 +1,79 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { buildDiscordMessage, buildSlackMessage } from '../../../src/tasks/notifications/chat-message.ts';
+import { formatOf, NOTIFICATION_FORMATS } from '../../../src/tasks/notifications/formats.ts';
+import {
+  buildBacklogNotification,
+  buildOutageNotification,
+} from '../../../src/tasks/notifications/outage-notification.ts';
+
+const TIME = '\nTime: 1970-01-01 00:00:00.000 UTC';
+
+/** Lists the strings that a service interprets. A `TextRun` of Teams is shown as it is. */
+function listMarkup(value: unknown): string[] {
+  if (typeof value === 'string') return [value];
+  return value.type === 'TextRun' ? [] : Object.values(value).flatMap(listMarkup);
+}
+
+for (const format of NOTIFICATION_FORMATS)
+  test(`a long ${format} message has its time and link, and no mention, disguised link or URL to preview`, () => {
+    const { build } = formatOf({ url: null, format });
+    // Discord links only a URL with a scheme.
+    const route = format === 'discord' ? [] : ['shop.example.com/cron.php'];
+    const link = { url: 'https://xcron.example/#/failed', label: 'Show the runs' };
+    for (const markup of ['@all', '<!channel>', '<@U1>', '<at id=all>', '[a](b)', 'https://10.0.0.1/cron', ...route]) {
+      const body = build({ body: {}, text: `see ${markup} ${'账'.repeat(9_000)}`, atMs: 0, link });
+      assert.ok(!listMarkup(body).some((text) => text.includes(` ${markup}`)), markup);
+      assert.ok(['see ', TIME.trim(), link.url].every((part) => JSON.stringify(body).includes(part)));
+    }
+  });
+
+test('a Slack message cannot contain a mention or a disguised link', () => {
+  for (const [text, expected] of [
+    ['<!channel> <@U1> &lt;', '&lt;!channel&gt; &lt;@\u200bU1&gt; &amp;lt;'],
+    ['<https://a.example|log>', '&lt;https:\u200b//a.example|log&gt;'],
+    ['@channel _@here_ x.@all', '@\u200bchannel _@\u200bhere_ x.@\u200ball'],
+    ['[log](https://a.example)', '[log]\u200b(https:\u200b//a.example)'],
+    ['ops@a.example @ 7', 'ops@a.example @ 7'],
+  ] as const)
+    assert.deepEqual(buildSlackMessage({ text, atMs: 0 }), { text: expected + TIME });
+});
+
+test('a Discord message escapes Markdown', () => {
+  for (const [text, content] of [
+    ['**a** _b_ ||c|| `d` ~~e~~ \\', '\\*\\*a\\*\\* \\_b\\_ \\|\\|c\\|\\| \\`d\\` \\~\\~e\\~\\~ \\\\'],
+    ['[log](https://a.example/a_b) <@1>', '\\[log\\](https\\://a.example/a\\_b) \\<\\@1\\>'],
+    ['# a\n - b\n1. c\n> d :fire:', '\\# a\n \\- b\n1\\. c\n\\> d \\:fire:'],
+    ['close-books failed: 1.5 s at 00:48', 'close-books failed: 1.5 s at 00:48'],
+  ] as const)
+    assert.deepEqual(buildDiscordMessage({ text, atMs: 0 }), {
+      content: content + TIME,
+      allowed_mentions: { parse: [] },
+    });
+});
+
+test('a Discord message is cut at 2,000 characters, between escapes and code points', () => {
+  const room = 2_000 - TIME.length;
+  const cut = (text: string) => buildDiscordMessage({ text, atMs: 0 }).content.replace(TIME, '');
+  assert.equal(cut('a'.repeat(room)), 'a'.repeat(room));
+  assert.equal(cut('a'.repeat(room + 1)), `${'a'.repeat(room - 1)}…`);
+  assert.equal(cut('*'.repeat(1_500)), `${'\\*'.repeat(room / 2 - 1)}…`);
+  assert.equal(cut('😀'.repeat(1_500)), `${'😀'.repeat(room / 2 - 1)}…`);
+});
+
+test('outage and backlog notifications are escaped too', () => {
+  const target = { target: 'https://a.example/@here/a&b', sinceMs: 0, reason: '502' };
+  const url = 'https://chat.example/';
+  for (const [format, expected] of [
+    ['chat', '/@\u200bhere/a&amp;b'],
+    ['discord', '/\\@here/a&b'],
+  ] as const) {
+    for (const { callback } of [
+      buildOutageNotification({ down: [target], back: [] }, { url, format, nowMs: 1 }),
+      buildBacklogNotification({ target, waiting: 1, oldestDueAtMs: 0 }, { url, format }, { tags: [] }, 1),
+    ]) {
+      const { text, content } = JSON.parse(callback.body ?? '');
+      assert.ok((text ?? content).includes(expected), callback.body ?? '');
+    }
+  }
+});

@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { CALLBACK_ERROR_CODES } from '../../../src/node/delivery/http/callback.ts';
+import { decodeExecution, encodeExecution } from '../../../src/store/state/rows/rows.ts';
+import { DEFAULT_RETRY_POLICY } from '../../../src/tasks/limits.ts';
+import { causeOfStoredAttempt, TOKEN_OUTAGE_PREFIX } from '../../../src/tasks/retries/token-outage.ts';
+import { isTimeoutError } from '../../../src/tasks/runs/attempt-errors.ts';
+import { diagnoseRuns } from '../../../src/tasks/runs/diagnosis.ts';
+import { type AttemptOutcome, decideOutcome } from '../../../src/tasks/runs/outcome.ts';
+import { referenceHash, replayEntries } from '../../contract/projection.ts';
+import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../store/projection-directory.ts';
+import { responseOutcome, Scenario, START_MS } from '../scenario.ts';
+
+const RELEASED_WORDING = 'The token endpoint is unavailable. ';
+const TIMES = { startedAtMs: START_MS, endedAtMs: START_MS };
+const UNTYPED = { kind: 'error', error: 'token_unavailable', detail: RELEASED_WORDING, sent: false, ...TIMES } as const;
+const TYPED = { ...UNTYPED, cause: 'token_outage' } as const;
+const REWORDED = { ...TYPED, detail: 'other words' };
+
+function failFirstAttempt(outcome: AttemptOutcome, level = 17) {
+  const given = new Scenario();
+  given.version = level;
+  given.create({ schedule: String(START_MS), retry: { ...DEFAULT_RETRY_POLICY, attempts: 2 } }).claim();
+  const target = { unreachableSinceMs: null, respondedAtMs: 0, isRouteDown: false };
+  given.apply(...decideOutcome(given.task, given.run(1), outcome, { nowMs: START_MS, random: 0.5, level, target }));
+  const run = given.run(1);
+  return { entries: given.entries, run, attempt: run.attempts[0] ?? assert.fail('no attempt') };
+}
+
+test('a token outage keeps the wording that 0.7.0 matches', () => assert.equal(TOKEN_OUTAGE_PREFIX, RELEASED_WORDING));
+
+test('a token outage is stored as a cause and uses no attempt, whichever version reports it', () => {
+  for (const outcome of [UNTYPED, REWORDED]) {
+    const { run, attempt } = failFirstAttempt(outcome);
+    assert.deepEqual([run.failures, attempt.cause, attempt.withheldCause], [0, 'token_outage', undefined]);
+    assert.equal(diagnoseRuns([{ run: 1, attempts: [{ ...attempt, task_version: 1 }] }]), null);
+  }
+});
+
+test('below feature level 17, only the wording records a token outage (I4)', () => {
+  for (const outcome of [UNTYPED, TYPED]) {
+    const { entries, run, attempt } = failFirstAttempt(outcome, 16);
+    assert.doesNotMatch(JSON.stringify([entries, run]), /token_outage/);
+    assert.deepEqual([run.failures, causeOfStoredAttempt(attempt)], [0, 'token_outage']);
+  }
+});
+
+test('a target that imitates the wording uses its attempts', () => {
+  const response = { ...responseOutcome(500), excerpt: RELEASED_WORDING };
+  for (const level of [16, 17])
+    for (const outcome of [response, { ...UNTYPED, error: 'response_invalid' }]) {
+      const { run, attempt } = failFirstAttempt(outcome, level);
+      assert.deepEqual([run.failures, causeOfStoredAttempt(attempt)], [1, undefined]);
+    }
+});
+
+test('both row forms keep the cause, and the simulated store has the same hash as SQLite (I4)', async (t) => {
+  const { entries, run } = failFirstAttempt(REWORDED);
+  const ended = { ...run, state: 'cancelled', endedAtMs: START_MS } as const;
+  for (const isCompact of [false, true])
+    assert.deepEqual(decodeExecution(run.taskId, 1, encodeExecution(ended, isCompact)), ended);
+  const directory = temporaryDirectory();
+  const projection = await openManualFlushProjection(directory);
+  t.after(() => projection.close().then(() => removeDirectory(directory)));
+  await replayEntries(projection, entries);
+  assert.equal((await projection.stateHash()).hash, await referenceHash(entries));
+});
+
+test('the set of timeouts has every error code that is named as one', () => {
+  for (const code of CALLBACK_ERROR_CODES) assert.equal(isTimeoutError(code), code.endsWith('_timeout'), code);
+});

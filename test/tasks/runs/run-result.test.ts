@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { decodeEntry, encodeEntry } from '../../../src/tasks/log/entry-codec.ts';
+import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
+import { decideOutcome } from '../../../src/tasks/runs/outcome.ts';
+import { Scenario } from '../scenario.ts';
+
+const OUTPUT = '{"id": 12345678901234567890}';
+
+function encodeSuccess(level: number) {
+  const scenario = new Scenario().create();
+  scenario.at(scenario.task.nextAtMs ?? 0).claim();
+  const { task, nowMs } = scenario;
+  const response = { status: 200, retryAfterMs: null, excerpt: null, startedAtMs: nowMs, endedAtMs: nowMs };
+  const outcome = { kind: 'response', ...response, output: OUTPUT } as const;
+  const pairs = decideOutcome(task, scenario.run(1), outcome, { nowMs, random: 0, level });
+  const entry = { v: level, atMs: nowMs, pairs };
+  return { entry, text: encodeEntry(entry) };
+}
+
+test('a success with a result has the compact encoding, and round-trips', () => {
+  const { entry, text } = encodeSuccess(FEATURE_LEVELS.results);
+  assert.equal(JSON.parse(text).pairs[0].succeeded.output, OUTPUT);
+  assert.deepEqual(decodeEntry(text), { ok: true, value: entry });
+});
+
+test('during an upgrade, the run succeeds and its excerpt says that the result was not stored', () => {
+  const { output, excerpt } = JSON.parse(encodeSuccess(FEATURE_LEVELS.results - 1).text).pairs[0].succeeded;
+  assert.equal(output, undefined);
+  assert.match(excerpt, /not stored/);
+});
