@@ -5,7 +5,7 @@
  */
 import { existsSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { ensureSystemTools, localMachine, type SystemTool } from '../../ops/tools/system-tools.ts';
@@ -22,6 +22,7 @@ import { FULL_TIER_SUFFIX, findNeededTools, isCheck, isInFullTier } from './tier
 const FLAG = { type: 'boolean' } as const;
 const OPTIONS = {
   ...RERUN_OPTIONS,
+  fast: FLAG,
   full: FLAG,
   'full-only': FLAG,
   thorough: FLAG,
@@ -29,7 +30,7 @@ const OPTIONS = {
   coverage: FLAG,
 } as const;
 const USAGE =
-  'usage: npm test -- [PATTERN … | --failed] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record | --coverage] [--test-FLAG=VALUE …]';
+  'usage: npm test -- [PATTERN … | --failed] [--fast] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record | --coverage] [--test-FLAG=VALUE …]';
 /** The flags of Node's test runner, which are passed on. */
 const RUNNER_FLAG = /^--(?:experimental-)?test-/;
 /** Without its value, such a flag would consume the first test file. */
@@ -45,6 +46,8 @@ const THOROUGH_PROCESS_MS_MAX = 3 * PROCESS_MS_MAX;
 const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';
 /** A file declares randomized tests itself, or through a contract suite. */
 const RANDOMIZED_IMPORT = /\/randomized\.ts'|\/contract\//;
+/** `--fast` leaves out the files whose recorded duration is at least this long. */
+const SLOW_FILE_SECONDS = 5;
 const EXIT_USAGE = 2;
 const EXIT_FAILED = 1;
 
@@ -56,6 +59,8 @@ interface TestRun {
   readonly seed: number;
   readonly hasCoverage: boolean;
   readonly runnerFlags: readonly string[];
+  /** The files that did not pass in an earlier run, and that this one leaves out. `--failed` must still repeat them. */
+  readonly stillUnpassed: readonly string[];
 }
 
 process.exitCode = await main(process.argv.slice(2));
@@ -76,7 +81,8 @@ async function main(args: readonly string[]): Promise<number> {
   const valueless = runnerFlags.find((flag) => VALUED_RUNNER_FLAG.test(flag));
   if (valueless !== undefined) return reject(`write ${valueless}=VALUE`);
   if (isRerun && isFiltered) return reject('--failed selects the tests itself: omit the patterns and runner flags');
-  if (isRecording && (isRerun || isFiltered)) return reject('--record needs all tests: omit the other selections');
+  if (isRecording && (isRerun || isFiltered || flags.fast))
+    return reject('--record needs all tests: omit the other selections');
   if (isRecording && hasCoverage) return reject('--coverage slows the tests: omit it with --record');
 
   const last = readRunRecord(pathsOf(suite).record);
@@ -90,8 +96,11 @@ async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   const { selected, leftOutCount } = selectFiles(patterns, suite);
-  const files = selected.filter((file) => unpassed?.includes(file) ?? true);
+  const candidates = selected.filter((file) => unpassed?.includes(file) ?? true);
+  const slow = flags.fast ? findSlowFiles(candidates, patterns, suite) : [];
+  const files = candidates.filter((file) => !slow.includes(file));
   // The test runner would report success for zero tests.
+  if (files.length === 0 && slow.length > 0) return reject(formatSlowLeftOut(slow.length));
   if (files.length === 0 && leftOutCount > 0) return reject(formatLeftOut(leftOutCount));
   if (files.length === 0)
     return reject(
@@ -105,11 +114,13 @@ async function main(args: readonly string[]): Promise<number> {
   removeUserSettings(tools);
   if (!(await ensureBuilt(ROOT, localMachine.print))) return EXIT_FAILED;
   if (seed.value !== 0) localMachine.print(formatSeed(seed.value));
-  const run = { suite, seed: seed.value, hasCoverage, runnerFlags };
+  const stillUnpassed = slow.filter((file) => last?.unpassed.includes(file));
+  const run = { suite, seed: seed.value, hasCoverage, runnerFlags, stillUnpassed };
   // Files that are selected explicitly run separately, without sharding.
   const code = await (patterns.length > 0 ? runTests(run, PROCESSES, files) : runInShards(run, files, isRecording));
   if (code !== 0 && seed.value !== 0) localMachine.print(formatSeed(seed.value));
   if (leftOutCount > 0) console.log(formatLeftOut(leftOutCount));
+  if (slow.length > 0) console.log(formatSlowLeftOut(slow.length));
   return code;
 }
 
@@ -156,6 +167,17 @@ function formatLeftOut(count: number): string {
   return `left out ${count} *${FULL_TIER_SUFFIX} ${count === 1 ? 'file' : 'files'} (slow, or needing Linux, NATS, Chromium or Python): add --full, or use "npm run test:full"`;
 }
 
+/** A file that is selected by its name runs even if it is slow. */
+function findSlowFiles(files: readonly string[], patterns: readonly string[], suite: Suite): readonly string[] {
+  const durations = readDurations(pathsOf(suite).durations);
+  const named = patterns.map((pattern) => relative('.', pattern));
+  return files.filter((file) => (durations.get(file) ?? 0) >= SLOW_FILE_SECONDS && !named.includes(file));
+}
+
+function formatSlowLeftOut(count: number): string {
+  return `--fast left out ${count} ${count === 1 ? 'file' : 'files'} of ${SLOW_FILE_SECONDS} s or more`;
+}
+
 /** Each suite has its own files, because `npm run verify` runs several. */
 function pathsOf(suite: Suite) {
   const name = `${suite}-tests`;
@@ -191,8 +213,10 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   // A run that omits tests proves nothing about their files.
   if (run.runnerFlags.length > 0) return runTests(run, shardFiles.length, shardFiles);
 
+  const record = (unpassed: readonly string[]): void =>
+    writeRunRecord(paths.record, { seed: run.seed, unpassed: [...unpassed, ...run.stillUnpassed] });
   // If this process is killed, no file counts as passed.
-  writeRunRecord(paths.record, { seed: run.seed, unpassed: files });
+  record(files);
   const runnerFlags = [
     QUIET_REPORTER_FLAG,
     '--test-reporter-destination=stdout',
@@ -205,7 +229,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   if (code !== 0 && failed.length > 0)
     console.log(`failed or did not finish (--failed repeats them): ${failed.join(' ')}`);
   // A process can also fail outside its files, for example with an unhandled rejection. Any of them may be the cause.
-  writeRunRecord(paths.record, { seed: run.seed, unpassed: code === 0 ? [] : failed.length > 0 ? failed : files });
+  record(code === 0 ? [] : failed.length > 0 ? failed : files);
   if (isRecording && code === 0) {
     const existing = [...durations].filter(([file]) => existsSync(file));
     writeDurations(paths.durations, new Map([...existing, ...readDurations(measured)]));

@@ -119,6 +119,24 @@ describe('npm test', () => {
     assert.match(await run('--full'), /ℹ pass 3\n/);
   });
 
+  test('--fast leaves out the files that are recorded at five seconds or more, unless one is named', async (t) => {
+    const passing = `${IMPORT_TEST}test('one', () => {});`;
+    const root = createProject(t, {
+      'new.test.ts': passing,
+      'quick.test.ts': passing,
+      'slow.test.ts': `${IMPORT_TEST}test('red', () => { throw new Error('red'); });`,
+      'runner/durations.tsv': '4.9\ttest/quick.test.ts\n5.0\ttest/slow.test.ts\n',
+    });
+    const run = async (...args: string[]) => (await waitForExit(startIn(t, root, args))).output;
+    assert.match(await run(), /ℹ pass 2\nℹ fail 1\n/);
+    for (const args of [[], ['test']])
+      assert.match(await run('--fast', ...args), /ℹ pass 2\nℹ fail 0\n.*\n--fast left out 1 file of 5 s or more\n$/s);
+    assert.match(await run('--failed'), /ℹ pass 0\nℹ fail 1\n/, 'the failure of the slow file is still known');
+    assert.match(await run('--fast', 'test/slow.test.ts'), /ℹ fail 1\n/);
+    assert.equal(await run('--fast', 'test/slow*'), 'xcron: --fast left out 1 file of 5 s or more\n');
+    assert.match(await run('--fast', '--record'), /--record needs all tests/);
+  });
+
   test('a selected file needs only the programs that it and its imports declare', async (t) => {
     const root = createProject(t, {
       'a.full.test.ts': `${IMPORT_TEST}test('one', () => {});`,
