@@ -8,7 +8,7 @@ import { EXEMPTIONS, ExemptionCounter, formatExemptions } from './exemptions.ts'
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
 test('every exemption stands for a row of the known issues or of the exceptions to a guarantee', () => {
-  const pages = read('docs/known-issues.md') + read('docs/guarantees.md');
+  const pages = ['docs/known-issues.md', 'docs/guarantees.md', 'docs/upgrade-notes.md'].map(read).join('');
   const withoutRow = Object.entries(EXEMPTIONS).filter(([, { symptom }]) => !pages.includes(`\n| ${symptom} |`));
   assert.deepEqual(withoutRow, []);
 });

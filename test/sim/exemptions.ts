@@ -18,7 +18,7 @@ export type Harness =
   | 'faults';
 
 interface Exemption {
-  /** The first cell of its row in docs/known-issues.md or docs/guarantees.md. */
+  /** The first cell of its row in docs/known-issues.md, docs/guarantees.md or docs/upgrade-notes.md. */
   readonly symptom: string;
   readonly harnesses: readonly Harness[];
 }
@@ -188,6 +188,6 @@ export function formatExemptions(mode: Harness | 'mixed-timeouts', runs: readonl
     const total = runs.reduce((sum, counts) => sum + (counts[name] ?? 0), 0);
     return total > 0 || harnesses.includes(harness) ? [`  ${name} ${total}: ${symptom}`] : [];
   });
-  const heading = 'exemptions (docs/known-issues.md, docs/guarantees.md):';
+  const heading = 'exemptions (docs/known-issues.md, docs/guarantees.md, docs/upgrade-notes.md):';
   return lines.length === 0 ? 'exemptions: none' : [heading, ...lines].join('\n');
 }

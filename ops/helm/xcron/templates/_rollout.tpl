@@ -54,7 +54,7 @@ replaces the last pod whatever the state of the others, and ignores the disrupti
     {{- if and (eq .type "Ready") (eq .status "True") }}
       {{- $advice := "set replicas to the number of pods, or remove the further pods from the cluster first" }}
       {{- if eq $.Values.mode "single" }}
-        {{- $advice = "it has its own tasks, so follow the notes for 0.8.0 in docs/upgrades.md first" }}
+        {{- $advice = "it has its own tasks, so follow docs/upgrade-notes.md#extra-pods-in-kubernetes first" }}
       {{- end }}
       {{- fail (printf "%s is running, and this upgrade would delete it: %s" $podName $advice) }}
     {{- end }}
