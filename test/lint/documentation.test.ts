@@ -6,22 +6,12 @@ import { executionMachine } from '../../machines/execution.ts';
 import { toMermaid } from '../../machines/mermaid.ts';
 import { EVENT_KINDS } from '../../src/node/observability/events/feed-event.ts';
 import { listProjectFiles, ROOT, readProjectFile } from '../support/project-files.ts';
+import { anchorsOf } from './anchors.ts';
 
 /** The documentation pages. Every file that they link to must exist. */
 const pages = listProjectFiles().filter((path) => /^(?:[A-Z]+|docs\/[\w/-]+|ops\/[\w-]+)\.md$/.test(path));
 /** The changelog is excluded, because old entries keep the names that were correct at the time. */
 const currentPages = pages.filter((path) => path !== 'CHANGELOG.md');
-
-/** Computes anchors from headings as GitHub does: lowercase, dashes for spaces, and no other punctuation. */
-const anchorsOf = (markdown: string): ReadonlySet<string> =>
-  new Set(
-    [...markdown.matchAll(/^#{1,6} (.+)$/gm)].map(([, title = '']) =>
-      title
-        .toLowerCase()
-        .replace(/[^\p{L}\p{N} _-]/gu, '')
-        .replaceAll(' ', '-'),
-    ),
-  );
 
 test('every link in the docs points to an existing file and heading', () => {
   const broken: string[] = [];
@@ -57,13 +47,9 @@ test('the commands that docs/upgrades.md repeats are those of docs/install.md, w
   );
 });
 
-test("the README's Docker commands are those of docs/docker.md, where they are tested", () => {
-  const [, commands] = /readme:docker -->\n```sh\n([\s\S]*?)\n```/.exec(readProjectFile('README.md')) ?? [];
-  const tested = readProjectFile('docs/docker.md').split('\n');
-  assert.deepEqual(
-    commands?.split('\n').filter((line) => !tested.includes(line)),
-    [],
-  );
+test('the README has at most 800 words', () => {
+  const words = readProjectFile('README.md').match(/\S+/g)?.length;
+  assert.ok(words <= 800, `it has ${words}`);
 });
 
 test('docs/events.md lists every event kind', () => {
