@@ -13,6 +13,7 @@ import { JOB_CLIENT_RELEASE, runReleasedJobTests } from './released/jobs.ts';
 import { checkKilledConversion } from './released/killed-conversion.ts';
 import { checkLargeResults, WHOLE_RUNS_RELEASE } from './released/large-results.ts';
 import { checkLevel18Features, LEVEL_17_RELEASE } from './released/level-18-features.ts';
+import { findBrokenLinks } from './released/links.ts';
 import { checkMaskedAlerts, UNMARKED_NOTIFICATIONS_RELEASE } from './released/masked-alerts.ts';
 import { describeWithReleases, testRollingUpgrade } from './released/release-suite.ts';
 import { checkUpgradeInTokenOutage, UNTYPED_CAUSES_RELEASE } from './released/token-outage.ts';
@@ -61,5 +62,9 @@ describeWithReleases('compatibility with released versions', (workspace) => {
   test(`the clients of ${LEVEL_17_RELEASE} read, patch, export and apply tasks with "after"`, (t) =>
     checkClientsWithDependentTasks(t, createDirectory(), checkoutOf(LEVEL_17_RELEASE)));
 
-  for (const previous of RELEASED_VERSIONS.slice(-1)) testRollingUpgrade(workspace, previous);
+  for (const previous of RELEASED_VERSIONS.slice(-1)) {
+    test(`every link to the manual of ${previous.commit} still works`, () =>
+      assert.deepEqual(findBrokenLinks(checkoutOf(previous.commit)), []));
+    testRollingUpgrade(workspace, previous);
+  }
 });
