@@ -31,7 +31,7 @@ export interface NotifiableWaitingRun {
  * notify its owner. `src/node/leader/alerts/outage-notifier.ts` reads the list, and sends the alerts.
  */
 export class AlertWatchList {
-  /** When the leader next checks a recurring task for a stalled run (`leader/stall-monitor.ts`). */
+  /** When the leader next checks a recurring task for a stalled run (`leader/alerts/stall-monitor.ts`). */
   readonly stallChecks = new PositionTimers();
   readonly #options: AlertWatchListOptions;
   readonly #watched = new Map<string, NotifiableWaitingRun>();
