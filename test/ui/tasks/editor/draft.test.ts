@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { clearDrafts, loadDraft, rebaseDraft, saveDraft } from '../../src/ui/tasks/editor/draft.ts';
-import { buildUpdateRequest, DEFAULT_TASK_FORM } from '../../src/ui/tasks/editor/task-form.ts';
+import { clearDrafts, loadDraft, rebaseDraft, saveDraft } from '../../../../src/ui/tasks/editor/draft.ts';
+import { buildUpdateRequest, DEFAULT_TASK_FORM } from '../../../../src/ui/tasks/editor/task-form.ts';
 
 test('when a task changes while it is being edited, the form keeps the user’s edits, and adopts and reports the other changes', () => {
   const before = { ...DEFAULT_TASK_FORM, name: 'report', schedule: '@daily', url: 'http://a' };

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { CALLBACK_ERROR_CODES } from '../../src/node/delivery/http/callback.ts';
-import { describeAttemptError } from '../../src/tasks/runs/attempt-errors.ts';
-import type { Attempt } from '../../src/ui/api/responses.ts';
-import { parseDateTimeInput, toDateTimeInput } from '../../src/ui/components/relative-time.ts';
-import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
+import { CALLBACK_ERROR_CODES } from '../../../src/node/delivery/http/callback.ts';
+import { describeAttemptError } from '../../../src/tasks/runs/attempt-errors.ts';
+import type { Attempt } from '../../../src/ui/api/responses.ts';
+import { parseDateTimeInput, toDateTimeInput } from '../../../src/ui/components/relative-time.ts';
+import { setDisplayZone } from '../../../src/ui/components/time-zone.ts';
 import {
   attemptDurationMs,
   createNextAttemptFormatter,
@@ -14,15 +14,15 @@ import {
   formatExcerptTitle,
   getRetryAdvice,
   startDelayMs,
-} from '../../src/ui/runs/run-labels.ts';
-import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from '../../src/ui/tasks/history-labels.ts';
+} from '../../../src/ui/runs/run-labels.ts';
+import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from '../../../src/ui/tasks/history-labels.ts';
 import {
   buildBackfillRequest,
   buildRunRequest,
   describeBackfill,
   validateBackfillRange,
-} from '../../src/ui/tasks/manual-runs.ts';
-import { ATTEMPT_JSON } from '../support/response-fixtures.ts';
+} from '../../../src/ui/tasks/manual-runs.ts';
+import { ATTEMPT_JSON } from '../../support/response-fixtures.ts';
 
 const ATTEMPT: Attempt = {
   ...ATTEMPT_JSON,

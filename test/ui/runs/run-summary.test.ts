@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Execution } from '../../src/client/responses.ts';
-import { describeResult, summarizeQueuedWait, summarizeWait } from '../../src/ui/runs/run-summary.ts';
-import { ATTEMPT_JSON, RUN_JSON } from '../support/response-fixtures.ts';
+import type { Execution } from '../../../src/client/responses.ts';
+import { describeResult, summarizeQueuedWait, summarizeWait } from '../../../src/ui/runs/run-summary.ts';
+import { ATTEMPT_JSON, RUN_JSON } from '../../support/response-fixtures.ts';
 
 const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
 const attempt = (fields: object) => ({ ...ATTEMPT_JSON, started_at: null, ended_at: null, status: null, ...fields });

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { serializeDuration } from '../../src/lib/text/duration.ts';
-import { mergeHeaders } from '../../src/tasks/fields/notification-field.ts';
-import { TASK_FIELD_ENTRIES } from '../../src/tasks/fields/task-fields.ts';
-import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
-import type { TaskWithBody } from '../../src/ui/api/responses.ts';
-import { DEFAULT_TIMEOUT_TEXT } from '../../src/ui/tasks/editor/policy-form.ts';
+import { serializeDuration } from '../../../../src/lib/text/duration.ts';
+import { mergeHeaders } from '../../../../src/tasks/fields/notification-field.ts';
+import { TASK_FIELD_ENTRIES } from '../../../../src/tasks/fields/task-fields.ts';
+import { DEFAULT_ATTEMPT_TIMEOUT_MS, DEFAULT_RETRY_POLICY } from '../../../../src/tasks/limits.ts';
+import type { TaskWithBody } from '../../../../src/ui/api/responses.ts';
+import { DEFAULT_TIMEOUT_TEXT } from '../../../../src/ui/tasks/editor/policy-form.ts';
 import {
   buildCreateRequest,
   buildPreviewRequest,
@@ -16,10 +16,10 @@ import {
   formatCurlCommand,
   type TaskForm,
   toTaskForm,
-} from '../../src/ui/tasks/editor/task-form.ts';
-import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../src/ui/tasks/schedule-text.ts';
-import { randomizedTest } from '../support/randomized.ts';
-import { TASK_JSON } from '../support/response-fixtures.ts';
+} from '../../../../src/ui/tasks/editor/task-form.ts';
+import { dependsOnZone, rescheduleIfPast, validateScheduleLength } from '../../../../src/ui/tasks/schedule-text.ts';
+import { randomizedTest } from '../../../support/randomized.ts';
+import { TASK_JSON } from '../../../support/response-fixtures.ts';
 
 const FORM: TaskForm = { ...DEFAULT_TASK_FORM, schedule: '@daily', url: 'http://127.0.0.1:9000/' };
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { Attempt, Execution } from '../../src/ui/api/responses.ts';
-import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
-import { describeRunStart, describeSendTime } from '../../src/ui/runs/run-delays.ts';
-import { buildRunTimeline } from '../../src/ui/runs/run-timeline.ts';
-import { ATTEMPT_JSON, RUN_JSON } from '../support/response-fixtures.ts';
+import type { Attempt, Execution } from '../../../src/ui/api/responses.ts';
+import { setDisplayZone } from '../../../src/ui/components/time-zone.ts';
+import { describeRunStart, describeSendTime } from '../../../src/ui/runs/run-delays.ts';
+import { buildRunTimeline } from '../../../src/ui/runs/run-timeline.ts';
+import { ATTEMPT_JSON, RUN_JSON } from '../../support/response-fixtures.ts';
 
 before(() => setDisplayZone('utc'));
 after(() => setDisplayZone('local'));

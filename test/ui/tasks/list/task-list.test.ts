@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { EMPTY_TASK_FILTER } from '../../src/ui/route.ts';
-import { toBulkFilter, toggleSelection } from '../../src/ui/tasks/list/bulk.ts';
-import { addSavedView, matchesNewTask, parseSavedViews } from '../../src/ui/tasks/list/list-filters.ts';
+import { EMPTY_TASK_FILTER } from '../../../../src/ui/route.ts';
+import { toBulkFilter, toggleSelection } from '../../../../src/ui/tasks/list/bulk.ts';
+import { addSavedView, matchesNewTask, parseSavedViews } from '../../../../src/ui/tasks/list/list-filters.ts';
 
 describe('the task list reloads for a new task that matches its filter', () => {
   const created = { id: '1', kind: 'TaskCreated', name: 'Morning Report', tags: ['billing'] };

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { serializeJson } from '../../src/api/http/responses/raw-json.ts';
-import { toExecutionJson } from '../../src/api/http/responses/task-json.ts';
-import type { ActorContext } from '../../src/trace/actor-snapshot.ts';
-import type { Attempt, Execution, Task } from '../../src/ui/api/responses.ts';
-import { describeOpenAttempt } from '../../src/ui/runs/open-attempt.ts';
-import { TASK_JSON } from '../support/response-fixtures.ts';
-import { Scenario } from '../tasks/scenario.ts';
+import { serializeJson } from '../../../src/api/http/responses/raw-json.ts';
+import { toExecutionJson } from '../../../src/api/http/responses/task-json.ts';
+import type { ActorContext } from '../../../src/trace/actor-snapshot.ts';
+import type { Attempt, Execution, Task } from '../../../src/ui/api/responses.ts';
+import { describeOpenAttempt } from '../../../src/ui/runs/open-attempt.ts';
+import { TASK_JSON } from '../../support/response-fixtures.ts';
+import { Scenario } from '../../tasks/scenario.ts';
 
 const START = new Date(0).toISOString();
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { startNode } from '../../src/embedded/embedded.ts';
-import { sendJson } from '../harness/client.ts';
-import { DISTANT_CRON, NEVER_DUE } from '../harness/schedules.ts';
-import { openSink } from '../harness/sink.ts';
-import { until } from '../harness/wait.ts';
-import { openBrowser, openPage } from './browser.ts';
+import { startNode } from '../../../../src/embedded/embedded.ts';
+import { sendJson } from '../../../harness/client.ts';
+import { DISTANT_CRON, NEVER_DUE } from '../../../harness/schedules.ts';
+import { openSink } from '../../../harness/sink.ts';
+import { until } from '../../../harness/wait.ts';
+import { openBrowser, openPage } from '../../browser.ts';
 
 const TOKEN = 'correct-horse-battery-staple';
 const NODE_ZONE = 'Asia/Tokyo';

@@ -4,14 +4,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Browser } from 'playwright-core';
-import { removeOwn } from '../../ops/tools/remove-own.mjs';
-import { connect, defineJob, NonRetryableError, type Xcron } from '../../src/client/client.ts';
-import { type CallbackTarget, startCallbackTarget } from '../embedded/callback-target.ts';
-import { startRestartableNode } from '../embedded/restartable-node.ts';
-import { type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
-import { DISTANT_CRON, NEVER_DUE } from '../harness/schedules.ts';
-import { assertAccessible } from './accessibility.ts';
-import { openBrowser, openPage } from './browser.ts';
+import { removeOwn } from '../../../ops/tools/remove-own.mjs';
+import { connect, defineJob, NonRetryableError, type Xcron } from '../../../src/client/client.ts';
+import { type CallbackTarget, startCallbackTarget } from '../../embedded/callback-target.ts';
+import { startRestartableNode } from '../../embedded/restartable-node.ts';
+import { type NodeProcess, startNodeProcess } from '../../harness/node-process.ts';
+import { DISTANT_CRON, NEVER_DUE } from '../../harness/schedules.ts';
+import { assertAccessible } from '../accessibility.ts';
+import { openBrowser, openPage } from '../browser.ts';
 
 describe('the Runs page and the task page in a browser', () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-runs-'));
