@@ -10,7 +10,9 @@ test('a system clock timer fires once, asynchronously, and can be cancelled', as
   });
   systemClock.setTimer(1, () => assert.fail('cancelled')).cancel();
   assert.equal(fired, 0);
-  await delay(20);
+  // Node keeps the order only among timers of the same delay, and treats a delay of 0 as 1.
+  await delay(1);
+  await delay(1);
   assert.equal(fired, 1);
 });
 
