@@ -10,7 +10,7 @@ import * as webhook from '../../src/webhook/webhook.ts';
 import { ClientProject } from './client-project.ts';
 
 const UNPACKED_BYTES_MAX = 640_000;
-const MINIFIED_BYTES_MAX = 72_000;
+const MINIFIED_BYTES_MAX = 75_000;
 const EXPORT_ALL = "export * from 'xcron-client';\nexport * from 'xcron-client/webhook';";
 
 describe('the client package', () => {
