@@ -10,7 +10,7 @@ import { openLogStore } from '../../store/log/sqlite-log-store.ts';
 import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { assertNoLogGap } from '../../store/state/projection-repair.ts';
-import { openProjection } from '../../store/state/sqlite-projection.ts';
+import { openProjection, type SqliteProjection } from '../../store/state/sqlite-projection.ts';
 import { NewerDataError } from '../../store/store-format.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import { removeStaleTempDirs } from '../../store/temp-dir.ts';
@@ -38,7 +38,7 @@ export interface OpenStoresOptions {
 export interface OpenedStores {
   readonly directory: DataDirectory;
   readonly log: LogStore;
-  readonly projection: Projection;
+  readonly projection: SqliteProjection;
   readonly clock: Clock;
 }
 
@@ -70,7 +70,11 @@ export async function openStores(options: OpenStoresOptions, directory: DataDire
  * Opens the state, and rebuilds it from the latest snapshot if it is corrupt. The node then replays the rest of the
  * log, as on every start.
  */
-async function openState(options: OpenStoresOptions, directory: DataDirectory, clock: Clock): Promise<Projection> {
+async function openState(
+  options: OpenStoresOptions,
+  directory: DataDirectory,
+  clock: Clock,
+): Promise<SqliteProjection> {
   try {
     return await openProjection({ directory: directory.path, clock, thread: options.prewarmed?.projectionThread });
   } catch (error) {

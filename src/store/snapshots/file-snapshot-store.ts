@@ -11,6 +11,7 @@ import { type LogStore, StorageRefused } from '../log/log-store.ts';
 import { appendSparse } from '../sparse-file.ts';
 import type { Projection } from '../state/projection.ts';
 import { verifyInBackground } from '../state/projection-verify.ts';
+import type { SqliteProjection } from '../state/sqlite-projection.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
 import { assertInstallable, removeInstallMarker, writeInstallMarker } from './snapshot-install.ts';
 import { readSnapshotMetadata } from './snapshot-reader.ts';
@@ -30,7 +31,7 @@ const COMPACT_BATCH_ROWS = 2_000;
 interface FileSnapshotOptions {
   /** `finishSnapshotInstall` must already have been called for this directory. */
   readonly directory: DataDirectory;
-  readonly projection: Projection;
+  readonly projection: SqliteProjection;
   readonly log: LogStore;
   readonly clock: Clock;
   readonly group?: number;
@@ -45,7 +46,19 @@ export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnaps
   const { directory, projection, log, clock } = options;
   const paths = groupPaths(directory.path, options.group);
   const copies = createSnapshotCopies({ file: paths.snapshot, projection, log, clock });
-  const partial = createPartialSnapshot(paths);
+  const partial = createPartialSnapshot(paths, deleteOwnSnapshot);
+
+  /**
+   * Makes room for the leader's snapshot, whose installation makes this node's own one useless. A node takes a snapshot
+   * soon after its start, so one may be in progress.
+   */
+  async function deleteOwnSnapshot(): Promise<boolean> {
+    await projection.waitForCopy();
+    if (projection.isClosing) return false;
+    rmSync(paths.snapshot, { force: true });
+    syncDirectory(paths.directory);
+    return true;
+  }
 
   /**
    * Verifies the received state row by row. Returns a description of the corruption, or undefined if the state is
@@ -209,7 +222,8 @@ export interface PartialSnapshot {
   discard(): void;
 }
 
-export function createPartialSnapshot(paths: GroupPaths): PartialSnapshot {
+/** If a chunk does not fit, `makeRoom` is called. If that resolves to true, the chunk is tried once more. */
+export function createPartialSnapshot(paths: GroupPaths, makeRoom?: () => Promise<boolean>): PartialSnapshot {
   const { partial, partialHeader } = paths;
 
   function readPartialId(): unknown {
@@ -247,7 +261,13 @@ export function createPartialSnapshot(paths: GroupPaths): PartialSnapshot {
     if (offset !== expectedOffset || offset + chunk.data.length > header.bytes || !isChunkIntact(chunk))
       return expectedOffset;
     if (offset === 0) discard();
-    await append(chunk, offset);
+    try {
+      await append(chunk, offset);
+    } catch (error) {
+      const hasMadeRoom = (error as NodeJS.ErrnoException).code === 'ENOSPC' && (await makeRoom?.());
+      if (!hasMadeRoom) throw error;
+      await append(chunk, offset);
+    }
     if (offset === 0) writeFileDurably(partialHeader, `${toChecksummedJson({ snapshotId })}\n`);
     return offset + chunk.data.length;
   }
