@@ -22,6 +22,7 @@ test('result() does not invent the end of a job whose run is not stored', async 
   await assert.rejects(resultOf(job.id, withoutWaiter), { code: 'task_not_found' });
   await assert.rejects(resultOf('1'), { code: 'task_not_found', message: /or a restore from a backup has lost it/ });
 
-  const skipped = await shop.mail.schedule(undefined, { at: new Date(Date.now() - 60_000), ifPast: 'skip' });
+  const anHourAgo = new Date(Date.now() - 3_600_000);
+  const skipped = await shop.mail.schedule(undefined, { at: anHourAgo, ifPast: 'skip' });
   await assert.rejects(skipped.result(), { name: 'JobFailedError', state: 'skipped' });
 });
