@@ -19,6 +19,7 @@ export const RELEASED_VERSIONS = [
   { commit: '1d4a59bf', entryVersion: 16 },
   { commit: '89c485ea', entryVersion: 16 },
   { commit: '4045decf', entryVersion: 17 },
+  { commit: '78d94d6d', entryVersion: 18 },
 ] as const;
 
 /** Returns the reason why the released versions cannot be checked out from this clone, or undefined if they can. */
