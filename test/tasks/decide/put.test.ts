@@ -100,6 +100,19 @@ test('raising max_runs reopens a completed task and keeps its run count', () => 
   assert.equal(more?.code, 'schedule_refused', 'an update does not restart the run count');
 });
 
+test('a task at its max_runs takes a new schedule together with a higher limit, or with none', () => {
+  for (const maxRuns of [null, 5])
+    for (const isCompleted of [true, false]) {
+      const given = new Scenario().create({ key: 'k', schedule: '* * * * *', maxRuns: 1 });
+      if (isCompleted) given.fireUntil(START_MS + 60_000);
+      else given.after(60_000).claim();
+      const plan = planFor(given, { schedule: '@hourly', maxRuns });
+      assert.ok(plan.kind === 'change');
+      assert.equal(given.when({ type: 'UpdateTask', version: null, changes: plan.changes }), null);
+      assert.deepEqual([given.task.state, given.task.nextAtMs], ['scheduled', START_MS + 3_600_000]);
+    }
+});
+
 test('an upsert whose schedule has no runs left before ends_at creates nothing if the same task existed and was purged', () => {
   const monthly = { schedule: '0 9 1 * *', endsAtMs: START_MS + 20 * DAY_MS };
   const given = new Scenario().create({ schedule: '0 9 1 * *', key: 'k' });
