@@ -40,7 +40,8 @@ export function buildFailureExcerpt(response: FailedResponse, exposed: ExposedSe
   const isWhole = ending === undefined;
   // A stack would push the error out of a text that must be cut.
   const keepsStacks = hasForbiddenText || (isWhole && fitsExcerpt(joinLines(...notes, redacted)));
-  const start = keepsStacks ? redacted : shortenStacks(redacted);
+  const fillBytes = isWhole ? RESPONSE_EXCERPT_BYTES_MAX - Buffer.byteLength(`${joinLines(...notes)}\n`) : 0;
+  const start = keepsStacks ? redacted : shortenStacks(redacted, fillBytes);
   const whole = joinLines(...notes, start);
   const last = ending ?? text ?? '';
   const losesEnd = exposed !== null && hasTooManyParts(last);

@@ -158,6 +158,65 @@ test('a stack keeps its first and last frame, and all of them if the excerpt has
     assert.match(await read(page), /no price\.+\n#0 .*\n\[…\]\n#9 .*\n$/);
 });
 
+/** An error that a library throws: its message, a frame of the library, and one of the application. */
+const LIBRARY_ERRORS: Readonly<Record<string, readonly [string, string, string]>> = {
+  Java: [
+    'java.lang.NumberFormatException: no price',
+    '\tat java.base/java.math.BigDecimal.parseExp(BigDecimal.java:586)',
+    '\tat com.example.shop.Invoice.total(Invoice.java:88)',
+  ],
+  Node: [
+    'Error: no price',
+    '    at Parser.parse (/srv/shop/node_modules/pg-protocol/dist/parser.js:287:98)',
+    '    at Object.<anonymous> (/srv/shop/invoice.js:88:5)',
+  ],
+  '.NET': [
+    'System.FormatException: no price',
+    '   at System.Number.ThrowOverflowOrFormatException(ParsingStatus status, TypeCode type)',
+    '   at Shop.Invoice.Total() in /src/Shop/Invoice.cs:line 88',
+  ],
+  PHP: [
+    'Fatal error: Uncaught PDOException: no price',
+    '#1 /var/www/vendor/doctrine/dbal/src/Connection.php(1104): PDOStatement->execute()',
+    '#2 /var/www/src/Invoice.php(88): Doctrine\\DBAL\\Connection->executeQuery()',
+  ],
+};
+
+for (const [language, [message, library, application]] of Object.entries(LIBRARY_ERRORS))
+  test(`a stack of ${language} that begins in a library keeps the frame of the application`, async (t) => {
+    const read = await openReader(t);
+    for (const before of ['', printLog(60), `import failed\n${printPhpFrames(40)}Caused by: `])
+      for (const depth of [1, 3, 30]) {
+        const frames = `${printFrames(depth, () => library)}${application}\n${printFrames(40, () => library)}`;
+        const page = { body: `${before}${message}\n${frames}` };
+        const excerpt = await read(page);
+        assert.ok(excerpt.includes(application.trim()), excerpt);
+        assert.match(alertOf(excerpt, page), /no price/);
+      }
+  });
+
+test('a stack at the beginning fills the excerpt, because its library may be unknown', async (t) => {
+  const read = await openReader(t);
+  const [message, , application] = LIBRARY_ERRORS.Java;
+  const printLibrary = (depth: number) => printFrames(depth, () => '\tat net.rare.money.Parser.read(Parser.java:7)');
+  const secret = 'Parser.read(Parser.java:7)\n\tat com.example';
+  const body = `${message}\n${printLibrary(15)}${application}\n${printLibrary(40)}`;
+  assert.match(await read({ body }), /Invoice\.java:88.*\n\[…\]\n[^\n]+\n$/s);
+  assert.doesNotMatch(await read({ body, secret }), /com\.example/);
+});
+
+test('a traceback of Python keeps both ends', async (t) => {
+  const read = await openReader(t);
+  const printLibrary = (depth: number) =>
+    printFrames(
+      depth,
+      () => '  File "/usr/lib/python3/site-packages/flask/app.py", line 880, in run\n    return call()',
+    );
+  const frames = `${printLibrary(40)}  File "/srv/invoice.py", line 88, in total\n    parse()\n${printLibrary(4)}`;
+  const excerpt = await read({ body: `Traceback (most recent call last):\n${frames}ValueError: no price` });
+  assert.match(excerpt, /^Traceback.*\[…\].*invoice\.py", line 88.*no price$/s);
+});
+
 test('a forbidden text in an inner frame stays in the excerpt', async (t) => {
   const read = await openReader(t);
   assert.match(await read({ body: printPhpFrames(30), rule: { notContains: ['php(11)'] } }), /\n#1 .*php\(11\)/);
