@@ -125,6 +125,13 @@ export function endOfDayMs(schedule: Schedule, atMs: number): number {
   return zone === null ? atMs : Math.max(atMs, startOfDayMs(zone, toLocalEpochDay(zone, atMs) + 1) - 1);
 }
 
+/** The instants in this range at which the schedule's time zone changes its clocks. */
+export function listClockChangesMs(schedule: Schedule, fromMs: number, throughMs: number): readonly number[] {
+  const zone = schedule.kind === 'once' ? null : zoneOf(schedule);
+  const periods = zone?.offsetPeriods(Math.floor(fromMs / 1_000), Math.floor(throughMs / 1_000)) ?? [];
+  return periods.slice(1).map(({ startSec }) => startSec * 1_000);
+}
+
 /** Returns `atMs`, or the same local time on the next workday if `atMs` is on a day off. */
 export function deferToWorkdayMs(schedule: Schedule, atMs: number): number {
   if (schedule.kind === 'once' || schedule.within === undefined) return atMs;

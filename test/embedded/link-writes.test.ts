@@ -115,6 +115,21 @@ test('a write warns of an upstream task that is due too late, in either season',
   assert.equal((await client().cancelAll({ all: true }, { dryRun: true })).warnings, undefined);
 });
 
+test('a write warns of the weeks in which only one of two time zones has changed its clocks', async (t) => {
+  const { put } = await startLinkedTasks(t);
+  const warning = /^for a part of the year, "a" is due 30m after this task/;
+  for (const [upstream, upstreamZone, schedule, timezone, pattern] of [
+    ['0 7 * * *', 'Europe/London', '30 2 * * *', 'America/New_York', warning],
+    ['0 14 * * 3', 'Europe/London', '30 9 * * 3', 'America/New_York', warning],
+    ['0 7 * * *', 'Europe/London', '30 3 * * *', 'America/New_York', /^undefined$/],
+    // Both tasks keep their order on the day on which 02:30 does not exist.
+    ['30 2 * * *', 'Europe/Berlin', '0 3 * * *', 'Europe/Berlin', /^undefined$/],
+  ] as const) {
+    await put('a', { schedule: upstream, timezone: upstreamZone });
+    assert.match(String((await put('b', { after: ['a'], schedule, timezone })).warnings), pattern, schedule);
+  }
+});
+
 test('a restricted token can neither see nor take a key that others wait for', async (t) => {
   const node = await startNode({ token: ADMIN_TOKEN });
   t.after(() => node.stop());

@@ -7,6 +7,7 @@ import {
   deferToWorkdayMs,
   endOfDayMs,
   firstFireFromNominalMs,
+  listClockChangesMs,
   listOccurrences,
   nominalTimeMs,
 } from '../../schedule/occurrences.ts';
@@ -79,6 +80,7 @@ export const schedulePlanner: SchedulePlanner = {
   firstFireFromNominalMs,
   listOccurrences,
   endOfDayMs,
+  listClockChangesMs,
   deferToWorkdayMs,
   resolveCalendars: (schedule) => schedule,
   listMissingCalendars: () => [],
@@ -109,6 +111,7 @@ export function createCalendarPlanner(
       planner.firstFireFromNominalMs(resolveCalendars(schedule), nominalMs),
     listOccurrences: (schedule, ...rest) => planner.listOccurrences(resolveCalendars(schedule), ...rest),
     endOfDayMs: planner.endOfDayMs,
+    listClockChangesMs: planner.listClockChangesMs,
     deferToWorkdayMs: (schedule, atMs) => planner.deferToWorkdayMs(resolveCalendars(schedule), atMs),
     resolveCalendars,
     listMissingCalendars: (schedule) => listMissingCalendars(schedule, calendars()),

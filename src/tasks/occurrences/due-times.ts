@@ -247,6 +247,8 @@ export interface SchedulePlanner {
   listOccurrences(schedule: Schedule, fromMs: number, throughMs: number): readonly OccurrenceSpan[];
   /** The last millisecond of the day that contains `atMs`, in the schedule's time zone. */
   readonly endOfDayMs: (schedule: Schedule, atMs: number) => number;
+  /** The instants in this range at which the schedule's time zone changes its clocks. */
+  readonly listClockChangesMs: (schedule: Schedule, fromMs: number, throughMs: number) => readonly number[];
   /** Returns `atMs`, or the same local time on the next workday if `atMs` is on a day off. */
   deferToWorkdayMs(schedule: Schedule, atMs: number): number;
   /** Returns the schedule with the days of its calendars inlined, for callers that compute fire times themselves. */

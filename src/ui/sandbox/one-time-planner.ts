@@ -27,6 +27,7 @@ export const oneTimePlanner: SchedulePlanner = {
     return atMs === null || atMs > throughMs ? [] : [toSingleSpan(atMs)];
   },
   endOfDayMs: (_schedule, atMs) => atMs - (atMs % DAY_MS) + DAY_MS - 1,
+  listClockChangesMs: () => [],
   deferToWorkdayMs: (_schedule, atMs) => atMs,
   listMissingCalendars: () => [],
   resolveCalendars: (schedule) => schedule,
