@@ -109,3 +109,37 @@ test('an export has nothing that a task only inherits, and round-trips', async (
     assert.equal((await other.readTask('a')).next_at, original.next_at);
   }
 });
+
+test('an export omits the tasks behind one that it cannot have, so that a new installation accepts it', async (t) => {
+  const { apply, run } = await startNode(t);
+  const daily = { schedule: '@daily' };
+  const kept = [task('root', daily), task('next', { after: ['root'] })];
+  const join = task('join', { ...daily, after: ['root', 'upload'] });
+  await apply([join, DUMP, UPLOAD, ...kept, task('once', daily), task('late', { ...daily, after: ['once'] })]);
+  await run('task', 'cancel', 'key:dump');
+  await run('task', 'update', 'key:once', '--schedule', '2099-01-01T00:00:00Z');
+  // Its key is not that of the cancelled task.
+  await apply([DUMP], '--namespace', 'shop');
+  for (const flags of [[], ['--set', 's'], ['--all']]) {
+    const { out, err } = await run('export', '--format', 'json', ...flags);
+    const keys = JSON.parse(out).tasks.flatMap(({ key, namespace }) => (namespace === undefined ? [key] : []));
+    assert.deepEqual(keys.sort(), ['next', 'once', 'root']);
+    const skipped = [...err.matchAll(/task (\w+) was skipped because it runs after (\w+)/g)];
+    assert.deepEqual(skipped.map(([, key, upstream]) => `${key} ${upstream}`).sort(), [
+      'join upload',
+      'late once',
+      'upload dump',
+    ]);
+    const applied = await (await startNode(t)).applyText(out);
+    assert.equal(applied.code, 0, applied.err);
+  }
+});
+
+test('a filtered export keeps a link to a task outside its filter, and names that task', async (t) => {
+  const { apply, applyText, run } = await startNode(t);
+  await run('task', 'create', '--key', 'dump', '--schedule', '@daily', '--url', 'http://127.0.0.1:9000/');
+  await apply([UPLOAD, task('mail', { after: ['upload'] })]);
+  const { out, err } = await run('export', '--format', 'json', '--set', 's');
+  assert.match(err, /^xcron: warning: the file needs these upstream tasks, which .*: dump$/m);
+  assert.match((await applyText(out, '--prune')).out, /2 unchanged · 0 cancelled/);
+});
