@@ -31,7 +31,7 @@ export interface ApplyOutcome {
    * end times and does not create them.
    */
   readonly over: readonly TaskFileEntry[];
-  /** The tasks that were not applied, because their instant or their end has passed. */
+  /** The tasks that were not applied, because their instant or their end has passed, or an upstream task's. */
   readonly past: readonly TaskFileEntry[];
   readonly cancelled: readonly RemoteTask[];
   /** Tasks that belong to the sets but are not in the files. They keep running. */
@@ -95,7 +95,7 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
   if (!isDryRun) printRestoreHint(terminal, restorable, outcome.namespace);
   for (const task of past.slice(0, PRINTED_LINES_MAX))
     terminal.err(
-      `xcron: warning: ${task.locate('/schedule')}: ${escapeControlCharacters(task.key)} was not applied, because ${findPastEndTime(task) ?? 'its instant'} is in the past. Correct or remove it; "if_past: run" runs a past instant now`,
+      `xcron: warning: ${task.locate('/schedule')}: ${escapeControlCharacters(task.key)} was not applied, because ${explainPast(task)}`,
     );
   for (const [message, warned] of Map.groupBy(outcome.warnings, (warning) => warning.message))
     terminal.err(
@@ -120,6 +120,12 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
         : `xcron: these tasks belonged to the set "${escapeControlCharacters(owner)}": ${formatNameList(keys)}. --keep-foreign skips such tasks. If the set was renamed, "xcron task cancel --tag ${escapeControlCharacters(formatSetTag(owner))}${formatNamespaceFlag(outcome)}" cancels its remaining tasks`,
     );
   }
+}
+
+function explainPast(task: TaskFileEntry): string {
+  const endTime = findPastEndTime(task);
+  if (endTime === null && task.after.length > 0) return 'a task that it runs after has ended. Correct or remove it';
+  return `${endTime ?? 'its instant'} is in the past. Correct or remove it; "if_past: run" runs a past instant now`;
 }
 
 const RESULT_CHARS = 'cancelled'.length;

@@ -167,7 +167,7 @@ interface BulkSendResult {
   readonly refusals: readonly string[];
   /** The tasks that the quota refused, and those that need them as upstream tasks. Each has one line in `refusals`. */
   readonly overQuota: readonly TaskFileEntry[];
-  /** The tasks that the node rejected only because their instant or their end has passed. */
+  /** The tasks that the node rejected only because their instant or their end has passed, or an upstream task's. */
   readonly past: readonly TaskFileEntry[];
 }
 
@@ -198,6 +198,8 @@ export async function sendTaskBatches(
   const past: TaskFileEntry[] = [];
   /** The keys that the earlier requests of a dry run would have written. */
   const unwrittenKeys = new Set<string>();
+  /** The keys of the tasks that have no runs left, so that no task can be linked to them. */
+  const endedKeys = new Set<string>();
   const label = dryRun ? 'tasks compared' : 'tasks applied';
   const stopProgress = showProgress(terminal, () => ({
     done: changes.length + refusals.length + past.length,
@@ -224,9 +226,11 @@ export async function sendTaskBatches(
         const lacksUpstream =
           item.result === 'refused' && task.after.some((key) => overQuota.some((one) => one.key === key));
         if (error.code === 'quota_exceeded' || lacksUpstream) overQuota.push(task);
-        if (dryRun && item.result !== 'unchanged') unwrittenKeys.add(task.key);
+        const isPast = isPastError(task, error, endedKeys);
+        if (isPast || item.over === true) endedKeys.add(task.key);
+        else if (dryRun && item.result !== 'unchanged') unwrittenKeys.add(task.key);
         if (item.result !== 'refused') changes.push(toApplyResult(task, item));
-        else if (isPastError(task, error)) past.push(task);
+        else if (isPast) past.push(task);
         else refusals.push(...formatTaskErrors(task, error));
       }
     }
@@ -252,8 +256,13 @@ const toApplyResult = (task: TaskFileEntry, item: WriteResult): TaskApplyResult 
   nextRuns: item.next_runs,
 });
 
-const isPastError = (task: TaskFileEntry, { code, reason, detail = '' }: WriteError): boolean =>
-  code === 'instant_past' || (hasScheduleEnded({ code, reason, message: detail }) && findPastEndTime(task) !== null);
+function isPastError(task: TaskFileEntry, error: WriteError, endedKeys: ReadonlySet<string>): boolean {
+  const { code, reason, detail = '', errors } = error;
+  const hasEnded = hasScheduleEnded({ code, reason, message: detail });
+  if (code === 'schedule_refused' && errors?.[0]?.path === '/after')
+    return hasEnded || task.after.some((key) => endedKeys.has(key));
+  return code === 'instant_past' || (hasEnded && findPastEndTime(task) !== null);
+}
 
 function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly TaskFileEntry[]> {
   let batch: TaskFileEntry[] = [];

@@ -10,6 +10,7 @@ import { isSameSchedule, isSameSeries } from '../occurrences/same-schedule.ts';
 import { type PurgedTaskRuns, previousRunCount, reconstructPurgedTask } from '../retention/purged-tasks.ts';
 import type { Callback, Task, TaskDefinition } from '../task.ts';
 import { keepInheritedSchedule } from '../upstream/linked-schedule.ts';
+import { isInherited } from '../upstream/upstream.ts';
 import type { PutTask, Refusal, TaskChanges, TaskDraft } from './command.ts';
 import { checkConditions } from './conditions.ts';
 import { buildDefinition, type DecisionContext, definitionToDraft, parseUpdatedSchedule } from './decide.ts';
@@ -37,7 +38,7 @@ export function planPut(
   isFollowUp = false,
 ): Result<PutPlan, Refusal> {
   const { version } = command;
-  const draft = command.draft.after == null ? command.draft : keepInheritedSchedule(command.draft, holder?.definition);
+  const draft = addStoredInheritedSchedule(command.draft, holder, purged);
   const task = holder !== undefined && isInScope(holder, command) ? holder : undefined;
   if (holder?.finishedAtMs === null && task === undefined) return refused(createOutOfScopeKeyRefusal(draft.key));
   const conditionFailure = checkConditions(version, task);
@@ -76,6 +77,14 @@ export function planPut(
   // With another expression or start, the client wants the full number of runs again.
   if (!staysFinished && hasReachedMaxRuns(after)) return ok({ kind: 'create' });
   return ok({ kind: 'change', changes: pickChanges(changed, draft), changed });
+}
+
+/** Unless the draft has the current schedule of its upstream task, the copy in the task or its tombstone is used. */
+function addStoredInheritedSchedule(draft: PutTask['draft'], holder: Task | undefined, purged: PurgedTaskRuns | null) {
+  if (draft.after == null) return draft;
+  if (purged !== null && isInherited(purged.schedule))
+    return { ...draft, inherited: draft.inherited ?? purged.schedule };
+  return keepInheritedSchedule(draft, holder?.definition);
 }
 
 /**

@@ -3,12 +3,13 @@
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import type { Projection } from '../../../store/state/projection.ts';
 import { createOutOfScopeKeyRefusal, isInScope } from '../../../tasks/access/access-scope.ts';
-import type { Command, Refusal, UpdateTask } from '../../../tasks/decide/command.ts';
+import { type Command, createEndedRefusal, type Refusal, type UpdateTask } from '../../../tasks/decide/command.ts';
 import { type DecisionContext, definitionToDraft } from '../../../tasks/decide/decide.ts';
 import { planPut } from '../../../tasks/decide/put.ts';
 import { ANCESTORS_MAX } from '../../../tasks/limits.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
 import { getNamespacedKey, toNamespacedKey } from '../../../tasks/namespaced-key.ts';
+import { hasReachedMaxRuns } from '../../../tasks/occurrences/due-times.ts';
 import { isSameSchedule } from '../../../tasks/occurrences/same-schedule.ts';
 import type { Task } from '../../../tasks/task.ts';
 import {
@@ -21,7 +22,7 @@ import {
 import { decideInheritSchedule } from '../../../tasks/upstream/inherit-schedule.ts';
 import type { LinkGraph } from '../../../tasks/upstream/link-graph.ts';
 import { INHERITED_SCHEDULE, isInherited, toInheritedSchedule } from '../../../tasks/upstream/upstream.ts';
-import { findKeyOwner } from '../../replication/task-by-key.ts';
+import { findKeyOwner, type KeyOwner } from '../../replication/task-by-key.ts';
 import { INHERITED_UPDATES_CHARS_MAX, INHERITED_UPDATES_MAX } from '../limits.ts';
 import type { Leader } from './write.ts';
 
@@ -45,16 +46,19 @@ export async function resolveLinks<C extends Command>(
   source: LinkSource,
   context: DecisionContext,
 ): Promise<Result<C, Refusal>> {
-  const stored = await readWrittenTask(projection, command);
+  const { task: stored, past } = (await readWrittenTask(projection, command)) ?? {};
   const draft = toLinkedDraft(command, stored);
   if (draft === null) return ok(command);
   // A worker repeats its definitions at every start, which must not fail because an upstream task is gone.
-  const put = command.type === 'PutTask' && stored !== undefined ? planPut(command, stored, context) : null;
-  if (put?.ok === true && put.value.kind === 'unchanged') return ok(command);
+  const put = command.type === 'PutTask' && (stored ?? past) != null ? planPut(command, stored, context, past) : null;
+  const isRepeated = put?.ok === true && (put.value.kind === 'unchanged' || put.value.kind === 'over');
+  // A task whose inherited schedule has ended runs again if that schedule has been extended since.
+  const mayRunAgain = stored === undefined || (stored.finishedAtMs !== null && !hasReachedMaxRuns(stored));
+  if (isRepeated && !mayRunAgain) return ok(command);
 
   const ancestors = await readAncestors(projection, draft, 'graph' in source ? new Map() : source.planned);
   const checked = checkLinks(draft, ancestors, command);
-  if (!checked.ok) return checked;
+  if (!checked.ok) return isRepeated ? ok(command) : (checkCompletedUpstream(draft, ancestors, command) ?? checked);
   const refusal = 'graph' in source ? checkGraphLimits(draft, stored?.taskId, source.graph) : null;
   if (refusal !== null) return refused(refusal);
 
@@ -65,6 +69,17 @@ export async function resolveLinks<C extends Command>(
   const current = stored?.definition.schedule;
   if (current !== undefined && isInherited(current) && isSameSchedule(current, inherited)) return ok(command);
   return ok({ ...command, changes: { ...command.changes, schedule: INHERITED_SCHEDULE, inherited } });
+}
+
+/** Tells an upstream task that has completed from a mistyped key, so that a client can continue with its other tasks. */
+function checkCompletedUpstream({ after }: LinkedDraft, ancestors: Ancestors, command: Command) {
+  const key = after.find((one) => {
+    const task = ancestors.get(one);
+    return task !== 'assumed' && task?.state === 'completed' && isInScope(task, command);
+  });
+  if (key === undefined) return null;
+  const message = `${JSON.stringify(key)} has completed: give it further runs, or remove it from "after"`;
+  return refused(createEndedRefusal('schedule_refused', message, '/after'));
 }
 
 export const setsInheritedSchedule = (command: Command): command is UpdateTask =>
@@ -84,10 +99,13 @@ export async function refreshInherited(projection: Projection, command: UpdateTa
 }
 
 /** Reads the task that an update names, or that has the key of a draft. */
-async function readWrittenTask(projection: Projection, command: Command): Promise<Task | undefined> {
-  if (!('draft' in command)) return projection.readTask(command.taskId);
+async function readWrittenTask(
+  projection: Projection,
+  command: Command,
+): Promise<Pick<KeyOwner, 'task' | 'past'> | null> {
+  if (!('draft' in command)) return { task: await projection.readTask(command.taskId), past: null };
   const key = getNamespacedKey(command.draft);
-  return key === null ? undefined : (await findKeyOwner(projection, key))?.task;
+  return key === null ? null : findKeyOwner(projection, key);
 }
 
 /** Returns null if the task will have no `after`, or if the write is refused for another reason anyway. */

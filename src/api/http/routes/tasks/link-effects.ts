@@ -27,10 +27,14 @@ export async function findLinkWarnings(
   context: ApiContext,
 ): Promise<readonly string[]> {
   const { node, clock, defaults } = context;
+  const readByKey = (key: string) => node.read('taskSummary', { key, ...(namespace !== undefined && { namespace }) });
   const warnings = await Promise.all(
     (after ?? []).map(async (upstreamKey, at) => {
-      const read = await node.read('taskSummary', { key: upstreamKey, ...(namespace !== undefined && { namespace }) });
+      const read = await readByKey(upstreamKey);
       if (!read.ok || read.value === undefined) return null;
+      // No run will fail if this task has finished too.
+      const own = read.value.finishedAtMs === null || key == null ? null : await readByKey(key);
+      if (own?.ok === true && own.value?.finishedAtMs !== null) return null;
       const warning = findUpstreamWarning(read.value, schedule, { nowMs: clock.nowMs(), planner: node.planner });
       const isZoneIgnored = schedule === null && at === 0 && timezone !== undefined && timezone !== defaults.timezone;
       return warning ?? (isZoneIgnored ? findTimeZoneWarning(read.value, timezone) : null);
