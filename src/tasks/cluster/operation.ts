@@ -38,8 +38,8 @@ export interface ClusterSettings {
   readonly schedulingPaused?: true;
   /** By the internal name of a worker: its paused job types, sorted. Null is the whole worker name. Since entry version 11. */
   readonly pausedJobs?: Readonly<Record<string, readonly (string | null)[]>>;
-  /** When jobs of a worker name were last resumed, oldest first. Since entry version 11. */
-  readonly resumedJobs?: readonly (readonly [receiver: string, atMs: number])[];
+  /** When jobs of a worker name were last resumed, oldest first. Since entry version 11, and `jobs` since 19. */
+  readonly resumedJobs?: readonly (readonly [receiver: string, atMs: number, jobs?: readonly (string | null)[]])[];
   /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */
   readonly drained?: readonly string[];
   /** Limits that tasks can share, sorted by name. Absent if there are none. */

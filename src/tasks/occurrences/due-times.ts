@@ -193,7 +193,7 @@ export function firstUnexpiredDueMs(task: Task, dueAtMs: number, nowMs: number, 
 }
 
 /** The time from which `give_up_after` counts for this run. A manual retry restarts the period. */
-const expiryStartMs = ({ trigger, scheduledAtMs, createdAtMs, revivedAtMs = 0 }: Execution): number =>
+export const expiryStartMs = ({ trigger, scheduledAtMs, createdAtMs, revivedAtMs = 0 }: Execution): number =>
   Math.max(trigger === 'schedule' ? scheduledAtMs : createdAtMs, revivedAtMs);
 
 /** When the run expires under `give_up_after`. No attempts are made after this time. */

@@ -2,7 +2,7 @@ import { serializeDuration } from '../../lib/text/duration.ts';
 import type { Execution } from '../execution.ts';
 import { describeSkipped, nextDueExpiresAtMs, runExpiresAtMs } from '../occurrences/due-times.ts';
 import type { Task } from '../task.ts';
-import { type ClaimContext, findMissCause } from './claim.ts';
+import { type ClaimContext, decideClaim, findMissCause } from './claim.ts';
 import { startDeadlineAtMs } from './start-deadline.ts';
 import { failUnsentRun, type RunEndDecision } from './unsent-runs.ts';
 
@@ -35,6 +35,11 @@ export function decideExpiry(
 
 /** Fails a run that is past its start deadline, and records it as missed, together with the due times before it. */
 function failMissedRun(task: Task, execution: Execution | undefined, context: ClaimContext): RunEndDecision | null {
+  if (execution === undefined && task.definition.after !== undefined) {
+    // The deadline may have started later, at an upstream success. The run is opened, and its release checks again.
+    const opened = decideClaim(task, context);
+    return opened.ok ? { decision: opened.value.decision, run: opened.value.claimed } : null;
+  }
   const detail = `the run was missed, because it could not start within ${serializeDuration(task.definition.startWithinMs ?? 0)}`;
   const ended = failUnsentRun(task, execution, context, { error: 'given_up', detail });
   if (ended === null) return null;

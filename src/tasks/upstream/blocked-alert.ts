@@ -37,8 +37,9 @@ export function findBlockedAlert(
     return isBlockedItself || (hasAlerted && urlOf(blocker) === urlOf(task));
   };
 
-  // A run whose upstream task is missing fails, which alerts by itself.
-  for (const { run, upstream } of checked.filter((one) => one.run.trigger === 'schedule' && !one.missingKey)) {
+  for (const { run, upstream, missingKey, unknownKey } of checked) {
+    // A run whose upstream task or run is missing fails, which alerts by itself.
+    if (run.trigger !== 'schedule' || (missingKey ?? unknownKey) !== undefined) continue;
     // A block can start and skip its run at the same moment. The next run then stands for that one.
     const isSuccessor = !awaitingRuns.includes(blocked.run) && blocked.sinceMs >= run.scheduledAtMs;
     const blockers = [...listBlockers(upstream), ...(isSuccessor ? [{ key: blocked.key, cause: blocked.cause }] : [])];

@@ -1,17 +1,20 @@
 import { createBackfillRunEvent } from '../decide/manual-runs.ts';
-import type { TaskEvent } from '../evolve/event.ts';
-import { describeSkippedRun } from '../evolve/evolve-occurrences.ts';
-import type { Execution } from '../execution.ts';
+import type { DueTimesSkipped, TaskEvent } from '../evolve/event.ts';
+import { describeSkippedRun, toSingleSpan } from '../evolve/evolve-occurrences.ts';
+import { type Execution, nominalMsOf } from '../execution.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { nextBackfillRun } from '../occurrences/backfill.ts';
-import { findDueTimeFreedBySkip } from '../retries/backlog-policy.ts';
+import { describeSkipped, latestDueMs, nextDueMs, restrictToCurrentSchedule } from '../occurrences/due-times.ts';
+import { findDueTimeFreedBySkip, uncountOneRun } from '../retries/backlog-policy.ts';
 import type { ClaimContext } from '../runs/claim.ts';
 import type { SkipReason, Task } from '../task.ts';
-import { awaitsUpstream } from './upstream.ts';
+import type { CheckedRun, FactsByKey } from './check-run.ts';
+import { findNextChanceMs } from './match.ts';
+import { awaitsUpstream, hasEndedBadly, isInherited } from './upstream.ts';
 
 /** Ends runs that wait for upstream tasks, without sending them. */
 
-type Effect = Omit<LogDecision, 'by'>;
+export type Effect = Omit<LogDecision, 'by'>;
 
 /** Skips a scheduled run. A run of a backfill is cancelled, and the backfill continues with its next due time. */
 export function skipWaitingRun(task: Task, execution: Execution, reason: SkipReason, context: ClaimContext): Effect {
@@ -30,6 +33,49 @@ export function skipWaitingRun(task: Task, execution: Execution, reason: SkipRea
   return { requires: [isNext], events: [...continuation, ...listEndEvents(task, execution, { reason })] };
 }
 
+/**
+ * Skips the newest run of a task with an inherited schedule, together with the overdue times after it that an upstream
+ * task has skipped or failed too. They get one record and no runs (U7). The newest overdue time is left, so that it gets
+ * a run that can be repaired. Returns null if there are no such times.
+ */
+export function skipBlockedSpan(
+  task: Task,
+  { run, upstream }: CheckedRun,
+  factsByKey: FactsByKey,
+  { nowMs, planner }: ClaimContext,
+): Effect | null {
+  const { taskId, definition, runCount } = task;
+  const { schedule } = definition;
+  const isNewest = run.trigger === 'schedule' && run.scheduledAtMs === task.lastScheduledAtMs;
+  const dueAtMs = task.nextAtMs ?? findDueTimeFreedBySkip(task, run, planner) ?? Infinity;
+  if (!isInherited(schedule) || !isNewest || dueAtMs > nowMs || task.carried !== undefined) return null;
+  const chancesMs = upstream.filter(hasEndedBadly).map(({ key }) => {
+    const facts = factsByKey.get(key);
+    return facts === undefined ? Infinity : findNextChanceMs(nominalMsOf(run), facts, planner);
+  });
+  const chanceMs = Math.max(nominalMsOf(run), ...chancesMs);
+  const uncounted = restrictToCurrentSchedule(uncountOneRun(task));
+  const untilMs = Math.min(
+    (Number.isFinite(chanceMs) ? planner.firstFireFromNominalMs(schedule, chanceMs) : null) ?? Infinity,
+    latestDueMs(uncounted, dueAtMs, nowMs, planner),
+  );
+  if (untilMs <= dueAtMs) return null;
+  const throughMs = untilMs - 1;
+  const { occurrences = [] } = describeSkipped(uncounted, dueAtMs, throughMs, planner);
+  const span = {
+    throughMs,
+    nextAtMs: nextDueMs(uncounted, throughMs, planner),
+    occurrences: [toSingleSpan(nominalMsOf(run)), ...occurrences],
+  };
+  return {
+    requires: [
+      { type: 'run-is-next', taskId, run: runCount + 1 },
+      ...(task.nextAtMs === null ? [] : [{ type: 'task-due', taskId, dueAtMs } as const]),
+    ],
+    events: listEndEvents(task, run, { reason: 'upstream', ...span }),
+  };
+}
+
 /** Ends all waiting runs, because the task loses its `after`. They were never meant to run without their upstream tasks. */
 export function skipAllWaitingRuns(task: Task, open: readonly Execution[]): Effect {
   const { taskId, awaitingRuns: runs = [] } = task;
@@ -42,13 +88,13 @@ export function skipAllWaitingRuns(task: Task, open: readonly Execution[]): Effe
 function listEndEvents(
   task: Task,
   execution: Execution,
-  skip: { readonly reason: SkipReason; readonly nextAtMs?: number },
+  skip: Partial<Pick<DueTimesSkipped, 'reason' | 'throughMs' | 'nextAtMs' | 'occurrences'>>,
 ): readonly TaskEvent[] {
   const { taskId, run, trigger, scheduledAtMs: fromMs } = execution;
   const withdrawn = { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } as const;
   if (trigger !== 'schedule') return [withdrawn];
   return [
-    { type: 'DueTimesSkipped', taskId, fromMs, throughMs: fromMs, ...skip, ...describeSkippedRun(task, execution) },
+    { type: 'DueTimesSkipped', taskId, fromMs, throughMs: fromMs, ...describeSkippedRun(task, execution), ...skip },
     { ...withdrawn, isSkipped: true },
   ];
 }

@@ -148,7 +148,9 @@ export class DueTimeChecker {
         if ([...this.#open.values()].some(({ executionId }) => executionId === firstId)) {
           if (by === 'schedule') task.skippedByPolicy.add(event.fromMs);
           else this.#skipped.add(firstId);
-          return;
+          // A waiting run can be skipped together with the due times after it.
+          if (event.throughMs === event.fromMs) return;
+          task.nextAtMs = event.fromMs;
         }
         const { changed, nextAtMs } = task;
         if (changed?.atMs === atMs && changed.nextAtMs === event.fromMs && event.throughMs !== nextAtMs) return;

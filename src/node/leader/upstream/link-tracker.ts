@@ -11,6 +11,8 @@ export class LinkTracker {
   readonly graph = new LinkGraph();
   /** The tasks to check, in the order of their events. */
   readonly changed = new Set<TaskId>();
+  /** When a check first found that an upstream key of the task has no task. */
+  readonly missingSinceMs = new Map<TaskId, number>();
   readonly #projection: Projection;
   /** The tasks with a waiting run. Only they depend on the runs of their upstream tasks. */
   readonly #waiting = new Set<TaskId>();
@@ -69,6 +71,7 @@ export class LinkTracker {
         this.#newerThanList?.add(event.taskId);
         this.graph.delete(event.taskId);
         this.#waiting.delete(event.taskId);
+        this.missingSinceMs.delete(event.taskId);
         return;
       // The correction of a clock can move the anchor of an interval.
       case 'TaskReplanned':
@@ -78,6 +81,7 @@ export class LinkTracker {
       case 'JobPausesSet':
         for (const taskId of this.#waiting) this.changed.add(taskId);
         return;
+      case 'HistoryPruned':
       case 'TaskPaused':
       case 'TaskResumed':
       case 'DueTimesSkipped':

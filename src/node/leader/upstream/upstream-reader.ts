@@ -8,8 +8,9 @@ import type { TaskId } from '../../../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../../tasks/task-key.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import type { FactsByKey } from '../../../tasks/upstream/check-run.ts';
+import { isRetained } from '../../../tasks/upstream/counted-outcomes.ts';
 import type { UpstreamFacts } from '../../../tasks/upstream/match.ts';
-import { UPSTREAM_LEDGER_PAGES_MAX, UPSTREAM_RUNS_MAX } from '../limits.ts';
+import { UPSTREAM_COUNTED_RUNS_MAX, UPSTREAM_LEDGER_PAGES_MAX, UPSTREAM_RUNS_MAX } from '../limits.ts';
 
 /** Reads the upstream tasks for one batch of checks. Dependent tasks of the same task share the reads. */
 export class UpstreamReader {
@@ -17,6 +18,7 @@ export class UpstreamReader {
   readonly #watch: (taskId: TaskId, key: NamespacedKey) => void;
   readonly #tasks = new Map<NamespacedKey, Promise<TaskSummary | undefined>>();
   readonly #runs = new Map<TaskId, Promise<readonly Execution[]>>();
+  readonly #retainedRuns = new Map<TaskId, Promise<readonly Execution[]>>();
   readonly #ledgers = new Map<TaskId, Promise<readonly LedgerSpan[]>>();
 
   /** `watch` is called before a task is read, or an event between the two would be lost. */
@@ -43,7 +45,8 @@ export class UpstreamReader {
     for (const key of dependent.definition.after ?? []) {
       const task = await this.readTask(dependent, key);
       if (task === undefined) continue;
-      const [runs, spans] = await Promise.all([this.#readRuns(task, waiting), this.#readSpans(task, waiting)]);
+      const spans = await this.#readSpans(task, waiting);
+      const runs = await this.#readRuns(task, spans, waiting);
       const numbers = new Set(runs.map(({ run }) => run));
       if (!task.openRuns.every((run) => numbers.has(run))) return null;
       const { job } = destinationOf(task.definition);
@@ -54,12 +57,18 @@ export class UpstreamReader {
   }
 
   /** Reads the newest and the open runs, and the older ones that the waiting runs have matched before. */
-  async #readRuns(task: TaskSummary, waiting: readonly Execution[]): Promise<readonly Execution[]> {
+  async #readRuns(
+    task: TaskSummary,
+    spans: readonly LedgerSpan[],
+    waiting: readonly Execution[],
+  ): Promise<readonly Execution[]> {
     const { taskId, openRuns } = task;
-    const shared = await readOnce(this.#runs, taskId, async () => {
-      const newest = await this.#projection.listExecutions(taskId, null, UPSTREAM_RUNS_MAX);
-      return this.#addRuns(taskId, newest, openRuns);
-    });
+    const readNewest = async (count: number): Promise<readonly Execution[]> =>
+      this.#addRuns(taskId, await this.#projection.listExecutions(taskId, null, count), openRuns);
+    const newest = await readOnce(this.#runs, taskId, () => readNewest(UPSTREAM_RUNS_MAX));
+    const shared = needsDeadLetters(newest, spans, waiting)
+      ? await readOnce(this.#retainedRuns, taskId, () => readNewest(UPSTREAM_COUNTED_RUNS_MAX))
+      : newest;
     const matches = waiting.flatMap(({ upstream = [] }) => upstream.filter((one) => one.taskId === taskId));
     const matched = matches.flatMap(({ run }) => run ?? []);
     return this.#addRuns(taskId, shared, matched);
@@ -87,6 +96,17 @@ export class UpstreamReader {
       return readLedger(task, retained).spans;
     });
   }
+}
+
+/** Whether a run waits for a time before the newest runs, on a day with mixed counts (`counted-outcomes.ts`). */
+function needsDeadLetters(
+  newest: readonly Execution[],
+  spans: readonly LedgerSpan[],
+  waiting: readonly Execution[],
+): boolean {
+  const oldestMs = Math.min(...waiting.map(nominalMsOf));
+  const hasMixedCounts = spans.some(({ isApproximate, outcome }) => isApproximate && outcome !== 'succeeded');
+  return hasMixedCounts && !isRetained(oldestMs, { runs: newest });
 }
 
 export async function readRuns(projection: Projection, taskId: TaskId, runs: readonly number[]): Promise<Execution[]> {

@@ -2,8 +2,6 @@ import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
 import { NOT_CONNECTED_REASON } from '../../../tasks/callbacks/receiver.ts';
 import type { Execution } from '../../../tasks/execution.ts';
 import { OUTAGE_WAIT_MAX_MS } from '../../../tasks/limits.ts';
-import type { LogDecision } from '../../../tasks/log/entry.ts';
-import { FEATURE_LEVELS } from '../../../tasks/log/entry-version.ts';
 import { listStartedOpenRuns } from '../../../tasks/occurrences/backfill.ts';
 import {
   type BacklogVerdict,
@@ -12,18 +10,13 @@ import {
 } from '../../../tasks/retries/backlog-policy.ts';
 import {
   type ClaimContext,
-  decidePostpone,
+  decideClaim,
   decideReplace,
-  decideSkipDowntime,
-  decideSkipDueTimes,
-  decideSkipMissedRun,
   type MisfireContext,
-  postponedUntilMs,
+  wasMissedInDowntime,
 } from '../../../tasks/runs/claim.ts';
-import { decideExpiry } from '../../../tasks/runs/expiry.ts';
-import type { EndedRun } from '../../../tasks/runs/unsent-runs.ts';
+import { decidePolicies, type PolicyDecision } from '../../../tasks/runs/policies.ts';
 import type { Task } from '../../../tasks/task.ts';
-import { decideOpenRun } from '../../../tasks/upstream/open-run.ts';
 import type { CircuitBreaker } from '../breaker/circuit-breaker.ts';
 import type { TargetHealthTracker } from '../breaker/target-health.ts';
 import type { JobHold } from '../jobs/job-holds.ts';
@@ -63,6 +56,8 @@ export interface DueRun extends QueuedRun {
   readonly isTrial: boolean;
   /** When the jobs of its app were last resumed. */
   readonly resumedAtMs: number;
+  /** Likewise, but 0 if that resume was only for other job types. */
+  readonly heldUntilMs: number;
 }
 
 /** What `admit` reads of the leader's state. */
@@ -82,8 +77,9 @@ export interface AdmissionView {
 
 export type Admission =
   | { readonly kind: 'claim'; readonly key: TargetQueueKey; readonly count: number }
-  /** `run` is set if the decision ends a run, which may cause a notification. */
-  | { readonly kind: 'decide'; readonly decision: LogDecision; readonly run?: EndedRun }
+  | ({ readonly kind: 'decide' } & PolicyDecision)
+  /** The task has too many open runs to open another. The end of a run queues its due time again. */
+  | { readonly kind: 'wait-for-runs' }
   /** These two decisions need randomness, so the caller makes them. */
   | { readonly kind: 'report-overdue' | 'needs-report-key' }
   /** The run waits at the gate of this hold or breaker, and is evaluated again at `untilMs`. */
@@ -101,17 +97,19 @@ type GatedAdmission = Admission & { readonly passesGate?: boolean };
  * policies of its task, and then the slots. `claimer.ts` executes the result.
  */
 export function admit(due: DueRun, view: AdmissionView, context: EvaluationContext): GatedAdmission {
-  const { task, execution, app, hold, breaker } = due;
-  if (execution === undefined && task.definition.after !== undefined) return openRun(due, view, context);
+  const { task, execution, hold, breaker } = due;
   if (hold !== null) {
     const verdict = decideHold(due, hold, view, context);
     if (verdict.kind === 'ends') return { ...verdict, kind: 'decide' };
     if (verdict.kind === 'waits') return { kind: 'wait-at-gate', gateOwner: hold, untilMs: verdict.untilMs };
   }
   if (breaker === null) return applyPolicies(due, view, context);
-  const skipped =
-    app === null ? null : decideSkipDowntime(task, execution, toMisfireContext(due, context), view.uptime.lastUpAtMs);
-  if (skipped !== null) return { kind: 'decide', decision: skipped };
+  if (wasMissedInDowntime(task, execution, toMisfireContext(due, context), view.uptime.lastUpAtMs)) {
+    // The policies for downtime apply as if the target were up.
+    const { awaySinceMs: _, ...withoutOutage } = context;
+    const decided = checkPolicies(due, view, withoutOutage);
+    if (decided !== null) return decided;
+  }
   const isLeavingGate = due.key.gate === breaker.gate;
   if (breaker.state !== 'down' && !isLeavingGate) return applyPolicies(due, view, context);
   const hasNoWorker = breaker.reason === NOT_CONNECTED_REASON;
@@ -128,16 +126,6 @@ export function admit(due: DueRun, view: AdmissionView, context: EvaluationConte
   if (verdict.kind === 'waits' && !isLeavingGate && (!due.isTrial || hasNoWorker))
     return { kind: 'wait-at-gate', gateOwner: breaker, untilMs: verdict.untilMs };
   return { ...applyPolicies(due, view, context), passesGate: isLeavingGate };
-}
-
-/** The due time of a task with `after` becomes a run that waits, and comes back here when it is released. */
-function openRun(due: DueRun, view: AdmissionView, context: EvaluationContext): Admission {
-  const { task, hold } = due;
-  // As for any schedule, `misfire` decides about the due times of a paused job when it is resumed.
-  if (hold?.reason === 'paused') return { kind: 'wait-at-gate', gateOwner: hold, untilMs: Number.POSITIVE_INFINITY };
-  const decision = decideOpenRun(task, context);
-  if (decision !== null) return { kind: 'decide', decision };
-  return { kind: 'wait', key: toUncheckedKey(view.slotKeyOf(due)), cause: 'order' };
 }
 
 /** Applies the time limits of a hold. A job that is already running passes, because its lease can still expire. */
@@ -165,22 +153,27 @@ const toMisfireContext = ({ task, position, resumedAtMs }: DueRun, context: Eval
     : context;
 
 /** Skips, expires or postpones the run if its task says so. */
-function applyPolicies(due: DueRun, view: AdmissionView, context: EvaluationContext): Admission {
-  const { task, execution, app } = due;
+function checkPolicies(due: DueRun, view: AdmissionView, context: EvaluationContext): Admission | null {
+  const { task, execution } = due;
   if (execution !== undefined && isReportOverdue(execution, context.nowMs)) return { kind: 'report-overdue' };
-  const misfireContext = toMisfireContext(due, context);
   const hasStoppedHandler =
     task.definition.overlap === 'skip' && view.running.findBlockingHandler(task, null) !== undefined;
-  const skipped =
-    execution === undefined
-      ? decideSkipDueTimes(task, misfireContext, hasStoppedHandler)
-      : decideSkipMissedRun(task, execution, misfireContext);
-  if (skipped !== null) return { kind: 'decide', decision: skipped };
-  // Members below this feature level cannot postpone a run until the end of a calendar's excluded days.
-  const untilMs = (context.level ?? 0) < FEATURE_LEVELS.calendars ? null : postponedUntilMs(task, execution, context);
-  const expired = decideExpiry(task, execution, context, untilMs);
-  if (expired !== null) return { ...expired, kind: 'decide' };
-  if (untilMs !== null) return { kind: 'decide', decision: decidePostpone(task, execution, untilMs) };
+  const decided = decidePolicies(task, execution, toMisfireContext(due, context), hasStoppedHandler);
+  return decided && { ...decided, kind: 'decide' };
+}
+
+/** Whether the due time becomes a run that waits for upstream tasks. That needs neither its target nor a slot. */
+export const opensRun = ({ task, execution }: Pick<DueRun, 'task' | 'execution'>): boolean =>
+  execution === undefined && task.definition.after !== undefined;
+
+function applyPolicies(due: DueRun, view: AdmissionView, context: EvaluationContext): Admission {
+  const { task, app } = due;
+  const decided = checkPolicies(due, view, context);
+  if (decided !== null) return decided;
+  if (opensRun(due)) {
+    const opened = decideClaim(task, context);
+    return opened.ok ? { kind: 'decide', decision: opened.value.decision } : { kind: 'wait-for-runs' };
+  }
   // The report key signs the tokens of `completion: report`, and the leases of workers that poll.
   const usesKey = task.definition.completion !== undefined || (app !== null && view.workers.isPolling(app));
   return usesKey && !view.hasReportKey() ? { kind: 'needs-report-key' } : findSlot(due, view, context);

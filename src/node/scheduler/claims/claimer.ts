@@ -1,8 +1,8 @@
 import type { Projection } from '../../../store/state/projection.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
-import { jobsResumedAtMs } from '../../../tasks/cluster/settings.ts';
-import type { Execution } from '../../../tasks/execution.ts';
+import { jobsResumedAtMs, jobTypeResumedAtMs } from '../../../tasks/cluster/settings.ts';
+import { type Execution, readySinceMs } from '../../../tasks/execution.ts';
 import { MISFIRE_AFTER_MS } from '../../../tasks/limits.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
 import { decideJobSettings } from '../../../tasks/notifications/job-settings.ts';
@@ -17,7 +17,7 @@ import { decideReplacedRetry } from '../../../tasks/runs/replaced-retry.ts';
 import { isReplacedRetry } from '../../../tasks/runs/replaced-runs.ts';
 import type { EndedRun } from '../../../tasks/runs/unsent-runs.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
-import { awaitsUpstream } from '../../../tasks/upstream/upstream.ts';
+import { awaitsUpstream, isAheadOfUpstream, isInherited } from '../../../tasks/upstream/upstream.ts';
 import { IDLE_WORKER_PRESENCE_MS } from '../../delivery/limits.ts';
 import type { NotificationAppender } from '../../delivery/outcome-deciders.ts';
 import { decideMissingReport, type MissingReportOptions } from '../jobs/missing-reports.ts';
@@ -25,7 +25,14 @@ import { BACKLOG_EXPIRY_RETRY_MS, ON_TIME_THRESHOLD_MS, SHUTDOWN_SLOW_REQUEST_MS
 import { type QueueKey, type QueuePosition, toUncheckedKey, withGroup } from '../queues/queue-key.ts';
 import type { QueuePlacement } from '../queues/queue-table.ts';
 import type { QueuedRun } from '../queues/run-queues.ts';
-import { type Admission, type AdmissionView, admit, type DueRun, type EvaluationContext } from './admission.ts';
+import {
+  type Admission,
+  type AdmissionView,
+  admit,
+  type DueRun,
+  type EvaluationContext,
+  opensRun,
+} from './admission.ts';
 import { type ProposerParts, proposeClaim, proposeDecision, proposePreclaim } from './claim-proposer.ts';
 import { chooseSlotQueue, decideRetryStep, type RoutedRun } from './routing.ts';
 
@@ -72,11 +79,14 @@ export class Claimer {
   decide(queued: QueuedRun, given: EvaluationContext): void {
     const found = this.#describe(queued, this.#options.projection.entities.task(queued.position.taskId), given);
     if (found === null) return;
-    const outageContext = withOutage(found, given);
+    const outageContext = toRunContext(found, given);
     const { task, execution } = found;
     if (execution === undefined) {
-      if (!this.#requeueBehindEarlierRun(found) && !this.#endStaleRunsFirst(found, outageContext))
-        this.#execute(found, admit(found, this.#view, outageContext), outageContext);
+      const mustWait =
+        this.#requeueBehindEarlierRun(found) ||
+        this.#endStaleRunsFirst(found, outageContext) ||
+        this.#awaitsUpstreamMisfire(found, given.nowMs);
+      if (!mustWait) this.#execute(found, admit(found, this.#view, outageContext), outageContext);
       return;
     }
     if (this.#endIfStale(task, execution, outageContext)) return;
@@ -95,7 +105,7 @@ export class Claimer {
     const { router, pending } = this.#parts;
     const due = this.#describe({ position, key: router.initialKey(task.definition, null) }, task, given);
     if (due !== null) {
-      const context = withOutage(due, given);
+      const context = toRunContext(due, given);
       const admission = admit(due, this.#view, context);
       if (admission.kind !== 'wait' && admission.kind !== 'wait-at-gate' && admission.kind !== 'park')
         this.#execute(due, admission, context);
@@ -132,14 +142,19 @@ export class Claimer {
         ? destination.job && holds.holdOfEndpointJob(destination.job, context.nowMs)
         : holds.holdOf(app, router.jobTypeOf(definition), context.nowMs);
     const task = restrictToCurrentSchedule(stored);
-    const queued = { position: withGroup(position, definition), key, task, execution, isOnSchedule: false };
+    const resumedAtMs = jobsResumedAtMs(meta, destination.job?.app ?? app);
+    const heldUntilMs = jobTypeResumedAtMs(meta, destination.job?.app ?? app, router.jobTypeOf(definition));
+    const facts = { task, execution, app, isOnSchedule: false, resumedAtMs, heldUntilMs };
+    const queued = { position: withGroup(position, definition), key, ...facts };
+    // The released run meets the target, so only a pause holds its due time back.
+    if (opensRun(queued))
+      return { ...queued, hold: hold?.reason === 'paused' ? hold : null, breaker: null, isTrial: false };
     if (app !== null && hold === null && workers.of(app) === 0 && !workers.isPolling(app)) {
       if (this.#awaitsReconnection(queued, context.nowMs)) return null;
       health.onNoWorker(definition, context.nowMs);
     }
     const breaker = hold === null ? health.breakerOf(definition) : null;
-    const resumedAtMs = jobsResumedAtMs(meta, destination.job?.app ?? app);
-    return { ...queued, app, hold, breaker, isTrial: breaker !== null && retries.isTrial(position), resumedAtMs };
+    return { ...queued, hold, breaker, isTrial: breaker !== null && retries.isTrial(position) };
   }
 
   /** Executes the next step of a run's further attempt. Returns null if the run has gone back to a queue. */
@@ -188,6 +203,8 @@ export class Claimer {
         return;
       case 'decide':
         this.#propose(position, admission.decision, task, admission.run);
+        return;
+      case 'wait-for-runs':
         return;
       case 'report-overdue': {
         const decision = execution && decideMissingReport(task, execution, nowMs, this.#options.reports);
@@ -296,6 +313,25 @@ export class Claimer {
   }
 
   /**
+   * A task with an inherited schedule opens a late due time only when its upstream tasks have reached the previous one.
+   * If they have skipped that one, the upstream monitor skips the following ones with it, as one span (U7). The check
+   * of the previous run refreshes the task. Returns whether the due time has to wait.
+   */
+  #awaitsUpstreamMisfire({ task, position }: DueRun, nowMs: number): boolean {
+    const { rows, scanner } = this.#parts;
+    const { taskId, definition, awaitingRuns, backfills, nextAtMs } = task;
+    if (!isInherited(definition.schedule) || nowMs - (nextAtMs ?? nowMs) <= MISFIRE_AFTER_MS) return false;
+    const run = awaitingRuns?.findLast((one) => !backfills?.some((backfill) => backfill.run === one));
+    if (run === undefined) return false;
+    if (!rows.isLoaded({ taskId, run })) {
+      rows.load([{ taskId, run }, position], () => scanner.refresh(taskId, null));
+      return true;
+    }
+    const previous = this.#options.projection.entities.execution(taskId, run);
+    return previous !== undefined && isAheadOfUpstream(previous);
+  }
+
+  /**
    * Requeues a due time behind an earlier run of its task, so that after a failover the reclaimed run is sent first.
    * Returns whether it did.
    */
@@ -336,8 +372,11 @@ export class Claimer {
   }
 }
 
-const withOutage = ({ breaker }: DueRun, context: EvaluationContext): EvaluationContext =>
-  breaker === null ? context : { ...context, waitedSinceMs: context.nowMs, awaySinceMs: breaker.sinceMs };
+/** Adds what has held the run back: a pause of its job type, or the outage of its target. */
+function toRunContext({ breaker, heldUntilMs }: DueRun, given: EvaluationContext): EvaluationContext {
+  const context = heldUntilMs === 0 ? given : { ...given, heldUntilMs };
+  return breaker === null ? context : { ...context, waitedSinceMs: context.nowMs, awaySinceMs: breaker.sinceMs };
+}
 
 /** Classifies a run as `bulk` (part of a backlog) if it is late or comes from an overflow queue. */
 const placementOf = ({ position, key }: DueRun, nowMs: number): QueuePlacement =>
@@ -351,7 +390,7 @@ function queuedPosition({ position, execution }: DueRun): QueuePosition {
   const last = execution?.attempts.at(-1);
   if (execution === undefined || (last?.result !== 'lost' && last?.result !== 'withheld')) return position;
   const isFirst = execution.trigger === 'schedule' && execution.failures === 0;
-  const dueAtMs = execution.releasedAtMs ?? execution.scheduledAtMs;
+  const dueAtMs = readySinceMs(execution);
   const sinceMs = Math.max(isFirst ? dueAtMs : last.claimedAtMs, execution.deferral?.untilMs ?? 0);
   return { ...position, dueAtMs: Math.min(position.dueAtMs, sinceMs) };
 }

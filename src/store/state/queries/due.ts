@@ -14,7 +14,10 @@ import { defineFileQuery, defineQuery, type PageRequest, type QueryContext, read
 
 /** The fields of a task that determine its queue. */
 export interface TaskRouting
-  extends Pick<TaskDefinition, 'namespace' | 'limit' | 'overlap' | 'delivery' | 'completion' | 'priority' | 'group'> {
+  extends Pick<
+    TaskDefinition,
+    'namespace' | 'limit' | 'overlap' | 'delivery' | 'completion' | 'priority' | 'group' | 'after'
+  > {
   readonly name?: string | null | undefined;
   readonly jobType?: string | undefined;
   readonly callback: { readonly url: string };
@@ -133,7 +136,8 @@ function prepareDueScan(database: Database.Database) {
     .prepare<[string], string | null>(
       `SELECT (SELECT json_extract(definition, '$.definition.namespace', '$.definition.limit',
            '$.definition.callback.url', '$.definition.overlap', '$.definition.delivery', '$.definition.completion',
-           '$.definition.name', '$.definition.jobType', '$.definition.priority', '$.definition.group')
+           '$.definition.name', '$.definition.jobType', '$.definition.priority', '$.definition.group',
+           '$.definition.after')
            FROM (SELECT ${selectSummary('ids.value')} AS definition) WHERE json_valid(definition))
          FROM json_each(?) AS ids ORDER BY ids.key`,
     )
@@ -234,7 +238,7 @@ async function scanDue(
 }
 
 function decodeRouting(text: string | null): TaskRouting | null {
-  const [namespace, limit, url, overlap, delivery, completion, name, jobType, priority, group] = JSON.parse(
+  const [namespace, limit, url, overlap, delivery, completion, name, jobType, priority, group, after] = JSON.parse(
     text ?? '[]',
   ) as readonly unknown[];
   if (typeof url !== 'string') return null;
@@ -245,6 +249,7 @@ function decodeRouting(text: string | null): TaskRouting | null {
     priority: priority ?? undefined,
     group: group ?? undefined,
     ...(jobType == null ? {} : { jobType }),
+    ...(after == null ? {} : { after }),
   };
   return { name, callback: { url }, overlap, delivery, ...optional } as TaskRouting;
 }

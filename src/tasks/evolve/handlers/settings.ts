@@ -1,6 +1,7 @@
 import { setToken } from '../../access/tokens.ts';
 import { listJobPauses } from '../../cluster/settings.ts';
 import type { StateMeta } from '../../entities.ts';
+import { FEATURE_LEVELS } from '../../log/entry-version.ts';
 import { mergeRetention } from '../../retention/retention-policy.ts';
 import { getLimitBytes, isSizeLimitPending } from '../../retention/size-limit.ts';
 import { type Handlers, onMeta } from '../handler.ts';
@@ -33,7 +34,9 @@ export const settingHandlers = {
     setToken(meta, name, { ...granted, createdBy: by, createdAtMs: atMs }),
   ),
   TokenRevoked: onMeta((meta, { name }) => setToken(meta, name, null)),
-  JobPausesSet: onMeta((meta, { receiver, jobs }, { atMs }) => setJobPauses(meta, receiver, jobs, atMs)),
+  JobPausesSet: onMeta((meta, { receiver, jobs }, { atMs, version }) =>
+    setJobPauses(meta, receiver, jobs, atMs, version),
+  ),
   SchedulingPaused: onMeta((meta) => ({ ...meta, schedulingPaused: true })),
   SchedulingResumed: onMeta(({ schedulingPaused: _, ...rest }) => rest),
   NodeDrained: onMeta((meta, { nodeId }) => setDrained(meta, nodeId, true)),
@@ -97,9 +100,19 @@ function setDrained({ drained = [], ...rest }: StateMeta, nodeId: string, isDrai
 
 const RESUMED_NAMES_MAX = 256;
 
-function setJobPauses(meta: StateMeta, receiver: string, jobs: readonly (string | null)[], atMs: number): StateMeta {
+function setJobPauses(
+  meta: StateMeta,
+  receiver: string,
+  jobs: readonly (string | null)[],
+  atMs: number,
+  version: number,
+): StateMeta {
   const changed = setEntry(meta, 'pausedJobs', receiver, jobs.length === 0 ? null : jobs);
-  if (jobs.length >= listJobPauses(meta, receiver).length) return changed;
+  const before = listJobPauses(meta, receiver);
+  if (jobs.length >= before.length) return changed;
+  const resumed = before.filter((job) => !jobs.includes(job));
+  const record =
+    version < FEATURE_LEVELS.resumedJobTypes ? ([receiver, atMs] as const) : ([receiver, atMs, resumed] as const);
   const others = (meta.resumedJobs ?? []).filter(([name]) => name !== receiver);
-  return { ...changed, resumedJobs: [...others, [receiver, atMs] as const].slice(-RESUMED_NAMES_MAX) };
+  return { ...changed, resumedJobs: [...others, record].slice(-RESUMED_NAMES_MAX) };
 }

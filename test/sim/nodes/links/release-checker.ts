@@ -96,7 +96,11 @@ export class ReleaseChecker implements InvariantChecker {
     this.#lastReleases.set(task, release);
   }
 
-  #checkSkip(task: ModelTask, { fromMs, reason }: DueTimesSkipped, { atMs, by, events }: AppliedDecision): void {
+  #checkSkip(
+    task: ModelTask,
+    { fromMs, throughMs, reason }: DueTimesSkipped,
+    { atMs, by, events }: AppliedDecision,
+  ): void {
     const run = listGatedRuns(task).find(({ trigger, dueAtMs }) => trigger === 'schedule' && dueAtMs === fromMs);
     const isEnded = events.some((one) => one.type === 'ExecutionsWithdrawn' && one.runs.includes(run?.run ?? 0));
     if (run === undefined || !isEnded) return;
@@ -106,7 +110,7 @@ export class ReleaseChecker implements InvariantChecker {
       this.counts.blockedSkips += 1;
       const hasSkippedLater = [...task.skippedMs].some((dueAtMs) => run.dueAtMs < dueAtMs && dueAtMs <= atMs);
       assertRule(
-        hasLaterRun({ task, run }) || hasSkippedLater,
+        hasLaterRun({ task, run }) || hasSkippedLater || throughMs > fromMs,
         'Skipped Only If Blocked',
         () => `${label} before its next due time`,
       );

@@ -1,0 +1,65 @@
+/** Calculations with the nominal times of schedules, by which a dependent run finds its upstream runs (`match.ts`). */
+
+import type { Schedule } from '../../schedule/types.ts';
+import { type Execution, nominalMsOf } from '../execution.ts';
+import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import { removeJitter } from '../occurrences/same-schedule.ts';
+
+interface Scheduled {
+  readonly definition: { readonly schedule: Schedule };
+}
+
+/** Returns the first nominal time of the task's schedule after `afterMs`, or Infinity. */
+export function nextNominalMs(
+  { definition: { schedule } }: Scheduled,
+  afterMs: number,
+  planner: SchedulePlanner,
+): number {
+  const dueAtMs = planner.firstFireFromNominalMs(schedule, afterMs + 1);
+  return dueAtMs === null ? Infinity : planner.nominalMs(schedule, dueAtMs);
+}
+
+/** Returns the last nominal time of the task's schedule after `afterMs` and up to `throughMs`, or null. */
+export function lastNominalMs(
+  { definition: { schedule } }: Scheduled,
+  afterMs: number,
+  throughMs: number,
+  planner: SchedulePlanner,
+): number | null {
+  const firstFireMs = planner.firstFireFromNominalMs(schedule, afterMs + 1);
+  if (firstFireMs === null || planner.nominalMs(schedule, firstFireMs) > throughMs) return null;
+  const laterFireMs = planner.firstFireFromNominalMs(schedule, throughMs + 1) ?? throughMs + 1;
+  return planner.nominalMs(schedule, planner.latestFireMs(schedule, firstFireMs, laterFireMs - 1));
+}
+
+/**
+ * Returns the nominal time up to which the occurrences of `upstream` count for a run with its own schedule. That is the
+ * run's nominal time, unless either task has been moved to a workday.
+ */
+export function findMatchedMs(task: Scheduled, run: Execution, upstream: Scheduled, planner: SchedulePlanner): number {
+  return includeEarlierMoves(upstream, findOwnTimeMs(task, run, upstream, planner), planner);
+}
+
+/**
+ * A month-end run that is moved to Friday needs Friday's run of a daily task, and must not wait for Sunday's. It still
+ * needs the same month's run of a monthly task. So the moved time counts if the upstream task is due more often.
+ */
+function findOwnTimeMs(task: Scheduled, run: Execution, upstream: Scheduled, planner: SchedulePlanner): number {
+  const { schedule } = task.definition;
+  const nominalMs = nominalMsOf(run);
+  if (run.shiftMs === undefined || schedule.kind === 'once' || schedule.within?.otherwise === undefined)
+    return nominalMs;
+  const firstMs = nextNominalMs(upstream, nominalMs, planner);
+  const secondMs = Number.isFinite(firstMs) ? nextNominalMs(upstream, firstMs, planner) : Infinity;
+  if (secondMs === Infinity || secondMs > nextNominalMs(task, nominalMs, planner)) return nominalMs;
+  return planner.movedFireMs(schedule, removeJitter(schedule), run.scheduledAtMs) ?? nominalMs;
+}
+
+/** An upstream run that was moved from Sunday to Friday was due by Friday night. Returns its nominal time, or `atMs`. */
+function includeEarlierMoves({ definition: { schedule } }: Scheduled, atMs: number, planner: SchedulePlanner): number {
+  if (schedule.kind === 'once' || schedule.within?.otherwise !== 'previous_workday') return atMs;
+  const planned = removeJitter(schedule);
+  const movedMs = planner.firstFireFromNominalMs(planned, atMs + 1);
+  if (movedMs === null || movedMs > atMs) return atMs;
+  return Math.max(atMs, planner.nominalMs(planned, planner.latestFireMs(planned, movedMs, atMs)));
+}

@@ -1,0 +1,76 @@
+/**
+ * Releases a run that has all its successes. To its task's policies, this is the moment at which it becomes due: its
+ * deadlines and `overlap` apply, and it supersedes earlier runs that are still unsent (U4).
+ */
+
+import { type Execution, readySinceMs, type UpstreamRun } from '../execution.ts';
+import { listStartedOpenRuns } from '../occurrences/backfill.ts';
+import { type ClaimContext, findOldestSendableMs } from '../runs/claim.ts';
+import type { Task } from '../task.ts';
+import type { CheckedRun } from './check-run.ts';
+import { type Effect, skipWaitingRun } from './skip-runs.ts';
+
+export type OverlapVerdict =
+  | { readonly kind: 'wait' | 'skip' }
+  /** `effect` ends the earlier runs. `queuedAtMs` is the queue position of the oldest unsent one. */
+  | { readonly kind: 'release'; readonly effect: Effect; readonly queuedAtMs: number };
+
+/** The other runs of the task that a release can affect. */
+export interface OtherRuns {
+  /** The later scheduled runs that have all their successes too. */
+  readonly later: readonly CheckedRun[];
+  /** The runs that are released and have had no attempt. */
+  readonly unclaimed: readonly Execution[];
+}
+
+export function applyOverlap(
+  task: Task,
+  checked: CheckedRun,
+  others: OtherRuns,
+  context: ClaimContext,
+): OverlapVerdict {
+  const { taskId, definition } = task;
+  const { overlap, misfire } = definition;
+  const superseded = others.unclaimed.filter((earlier) => isSuperseded(task, earlier, checked.run, context));
+  const started = listStartedOpenRuns(task).filter((open) => !superseded.some(({ run }) => run === open));
+  if (overlap === 'allow') {
+    const isRepeated = others.later.some(({ upstream }) => hasSameRuns(upstream, checked.upstream));
+    if (isRepeated && misfire !== 'all') return { kind: 'skip' };
+  } else if (others.later.length > 0 || (overlap === 'skip' && started.length > 0)) return { kind: 'skip' };
+  else if (overlap === 'queue' && started.length > 0) return { kind: 'wait' };
+
+  const effects = superseded.map((earlier) => skipUnclaimedRun(task, earlier, context));
+  if (overlap === 'replace' && started.length > 0)
+    effects.push({
+      requires: [{ type: 'executions-open', taskId, runs: started }],
+      events: [{ type: 'ExecutionsWithdrawn', taskId, runs: started, takenThroughMs: null }],
+    });
+  return {
+    kind: 'release',
+    effect: { requires: effects.flatMap(({ requires }) => requires), events: effects.flatMap(({ events }) => events) },
+    queuedAtMs: Math.min(...superseded.map(({ nextAttemptAtMs }) => nextAttemptAtMs ?? Infinity)),
+  };
+}
+
+const hasSameRuns = (one: readonly UpstreamRun[], other: readonly UpstreamRun[]): boolean =>
+  one.every(({ executionId }, at) => executionId !== undefined && executionId === other[at]?.executionId);
+
+/** A run that waits for a slot gives way to a later one, as an unclaimed due time does (`findOldestSendableMs`). */
+function isSuperseded(task: Task, earlier: Execution, later: Execution, { nowMs, planner }: ClaimContext): boolean {
+  const { overlap, misfire, schedule } = task.definition;
+  if (earlier.scheduledAtMs >= later.scheduledAtMs) return false;
+  if (overlap !== 'allow') return true;
+  const sinceMs = Math.max(readySinceMs(earlier), earlier.createdAtMs);
+  // Its successor was due already, so the upstream task was catching up, and has selected this time (U7).
+  const isCatchUp = (planner.nextFireMs(schedule, earlier.scheduledAtMs) ?? Infinity) <= sinceMs;
+  return misfire !== 'all' && !isCatchUp && sinceMs < findOldestSendableMs(task, { nowMs, waitedSinceMs: 0 });
+}
+
+function skipUnclaimedRun(task: Task, execution: Execution, context: ClaimContext): Effect {
+  const reason = task.definition.overlap === 'allow' ? 'no_room' : 'overlap';
+  const { requires, events } = skipWaitingRun(task, execution, reason, context);
+  return {
+    requires: [{ type: 'attempt-due', taskId: task.taskId, run: execution.run, attempt: 1 }, ...requires],
+    events,
+  };
+}
