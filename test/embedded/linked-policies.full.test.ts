@@ -50,7 +50,8 @@ describe('`start_within` of a dependent task', () => {
     await stopUntil('2027-03-01T09:04:00Z');
     await advance('01T09:20');
     assert.deepEqual(describeAlerts(alerts), ['without-worker 01T09:05']);
-    assert.equal((await runs('late'))[0].late, true);
+    const [{ late, released_at }] = await runs('late');
+    assert.deepEqual([late, released_at], [true, '2027-03-01T09:04:00.000Z']);
   });
 });
 
