@@ -50,7 +50,7 @@ export class Node implements SchedulerNode {
     return this.#stopped;
   }
 
-  waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) => {
+  get #idle(): IdleWaiter {
     const { replica, leadership, clock, scheduler, leader, notifier, successMonitor, dispatcher, resultHandler } =
       this.#node;
     this.#idleWaiter ??= new IdleWaiter({
@@ -68,8 +68,12 @@ export class Node implements SchedulerNode {
       dispatcher,
       resultHandler,
     });
-    return this.#idleWaiter.waitUntilIdle(untilMs);
-  };
+    return this.#idleWaiter;
+  }
+
+  waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) => this.#idle.waitUntilIdle(untilMs);
+  /** Unlike `waitUntilIdle`, this does not wait for requests in flight, so a simulated target can take its time. */
+  findNextWakeUp = (untilMs: number): Promise<number | null> => this.#idle.findNextWakeUp(untilMs);
   submit: SchedulerNode['submit'] = (command, context) => this.#node.requests.commandRouter.write(command, context);
   submitMany: SchedulerNode['submitMany'] = (...args) => this.#node.requests.bulkCommandRouter.write(...args);
   poll: SchedulerNode['poll'] = (...args) => this.#node.pollRelay.poll(...args);

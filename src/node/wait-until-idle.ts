@@ -45,8 +45,7 @@ export class IdleWaiter {
    * due time, or null if that is after `untilMs`.
    */
   async waitUntilIdle(untilMs: number): Promise<number | null> {
-    const { projection, replica, leadership, clock, scheduler, services, notifier, successMonitor, dispatcher } =
-      this.#options;
+    const { replica, leadership, clock, scheduler, services, notifier, successMonitor, dispatcher } = this.#options;
     const { stallMonitor, upstreamMonitor } = this.#options;
     const isBusy = (): boolean =>
       scheduler.isBusy ||
@@ -67,6 +66,13 @@ export class IdleWaiter {
       wasBusy ||= await this.#waitForJobReports();
     }
     if (clock.nowMs() >= untilMs) await this.#enforceRetention();
+    return this.findNextWakeUp(untilMs);
+  }
+
+  /** Returns when the leader next has work that depends only on the time, or null if that is after `untilMs`. */
+  async findNextWakeUp(untilMs: number): Promise<number | null> {
+    const { projection, clock, scheduler, services, notifier, successMonitor, stallMonitor, upstreamMonitor } =
+      this.#options;
     const [next] = await projection.scanDue(lastDuePositionAt(clock.nowMs()), untilMs, 1);
     const recoveryAtMs = notifier.hasPendingRecovery
       ? Math.ceil(clock.nowMs() + Math.max(1, services.msUntilRun(notifier.name)))

@@ -20,7 +20,10 @@ export class TurnPlanner {
         context.replica.wake();
         this.arm();
       },
-      onStall: (nowMs) => parts.uptime.restart(nowMs),
+      onStall: (nowMs) => {
+        // A test clock skips the time in which nothing is due, which is not downtime.
+        if (context.hasTestClock !== true) parts.uptime.restart(nowMs);
+      },
     });
   }
 
