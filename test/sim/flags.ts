@@ -31,6 +31,12 @@ export interface SimFlags {
   readonly requests: boolean;
   /** Simulate hanging tasks beside healthy ones, with the production sender. */
   readonly hanging: boolean;
+  /** Play random histories twice, with a change that must not matter. */
+  readonly laws: boolean;
+  /** The name of the only law to try. */
+  readonly law: string | null;
+  /** The JSON of one case of a law, from a replay command. */
+  readonly lawCase: string | null;
 }
 
 export const USAGE = `npm run sim -- [flags]
@@ -49,6 +55,8 @@ export const USAGE = `npm run sim -- [flags]
   --edits          weeks of schedule edits, calendar uploads and outages; checks every occurrence and alert
   --requests       HTTP clients whose requests are repeated and delayed; each must take effect once
   --hanging        hanging tasks beside healthy ones on one host; checks the waits and the open requests
+  --laws           random histories, each played twice with a change that must not matter. --law NAME tries
+                   only one law, and --case JSON replays a printed case
   --mutants        put known bugs of consensus in, one by one: each must be caught.
                    --seeds N tries each with seeds 1 to N (600)`;
 
@@ -71,6 +79,7 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
   }
   if (given.has('--trace') && !given.has('--seed')) return '--trace needs --seed';
   if (given.has('--faults') && !given.has('--seed')) return '--faults needs --seed';
+  for (const name of ['--law', '--case']) if (given.has(name) && !given.has('--laws')) return `${name} needs --laws`;
   if (given.has('--mutants') && given.has('--nodes')) return '--mutants has only bugs of consensus: leave out --nodes';
   const number = (name: string): number | null => (given.has(name) ? Number(given.get(name)) : null);
   const faults = given.get('--faults');
@@ -92,6 +101,9 @@ export function parseSimFlags(args: readonly string[]): SimFlags | string {
     edits: given.has('--edits'),
     requests: given.has('--requests'),
     hanging: given.has('--hanging'),
+    laws: given.has('--laws'),
+    law: given.get('--law') ?? null,
+    lawCase: given.get('--case') ?? null,
   };
 }
 
@@ -107,11 +119,12 @@ const SWITCHES = [
   '--edits',
   '--requests',
   '--hanging',
+  '--laws',
 ];
-const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', ...SWITCHES];
+const FLAGS = ['--seeds', '--seed', '--steps', '--faults', '--trace', '--minutes', '--law', '--case', ...SWITCHES];
 
 function isValidValue(name: string, value: string): boolean {
-  if (name === '--trace') return value !== '';
+  if (['--trace', '--law', '--case'].includes(name)) return value !== '';
   if (name === '--faults') return /^(?:\d+(?:,\d+)*|none)$/.test(value);
   return name === '--minutes' ? Number(value) > 0 : /^\d+$/.test(value);
 }

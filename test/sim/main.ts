@@ -7,6 +7,7 @@ import { firstSeeds, SEED_OFFSET } from '../support/seeds.ts';
 import { type ExemptionCounts, formatExemptions } from './exemptions.ts';
 import { parseSimFlags, type SimFlags, USAGE } from './flags.ts';
 import { simulateHanging } from './hanging/simulate-hanging.ts';
+import { replayCase, searchLaws } from './laws/search.ts';
 import { MUTANTS } from './mutants.ts';
 import { type MutantDetection, testMutants } from './mutation-gate.ts';
 import { simulateEdits } from './owners/simulate-edits.ts';
@@ -210,6 +211,13 @@ async function runHanging(flags: SimFlags): Promise<number> {
   return failed === 0 ? 0 : EXIT_FAILED;
 }
 
+async function runLaws(flags: SimFlags): Promise<number> {
+  const haveHeld = await (flags.lawCase === null
+    ? searchLaws(selectSeeds(flags), flags.law)
+    : replayCase(flags.lawCase));
+  return haveHeld ? 0 : EXIT_FAILED;
+}
+
 const hasFailed = ({ failure }: SimulationReport): boolean => failure !== null;
 
 const randomSeed = (): number => RANDOM_SEED_MIN + Math.floor(Math.random() * RANDOM_SEED_COUNT);
@@ -268,6 +276,8 @@ if (typeof flags === 'string') {
   process.exitCode = await runRequests(flags);
 } else if (flags.hanging) {
   process.exitCode = await runHanging(flags);
+} else if (flags.laws) {
+  process.exitCode = await runLaws(flags);
 } else if (flags.owners) {
   process.exitCode = await runOwners(flags);
 } else if (flags.seed !== null) {

@@ -1,0 +1,80 @@
+/**
+ * Every difference that a law tolerates. An exception quotes the sentence of the manual that allows it, and a test
+ * checks that the page still says so. If no sentence allows a difference, fix the product, or document the behaviour
+ * first. Make the condition of an exception as narrow as its sentence.
+ */
+
+interface Exception {
+  /** The page in docs/. */
+  readonly page: string;
+  readonly quote: string;
+}
+
+export const EXCEPTIONS = {
+  retentionInBackground: { page: 'backups.md', quote: 'xcron deletes old data in the background.' },
+  updateRearmsAlert: {
+    page: 'alerts.md',
+    quote: 'It can alert again after a run has succeeded, or after you have updated the task.',
+  },
+  intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
+  intervalFromCreation: {
+    page: 'schedules.md',
+    quote: 'Without `starts_at`, it counts from when the task was created or its interval last changed.',
+  },
+  misfireAfterDowntime: {
+    page: 'schedules.md',
+    quote: "the task's `misfire` applies to every run that has not started and is more than 10 seconds late",
+  },
+  rateAfterRestart: { page: 'limits.md', quote: 'A rate below `1/m` is exceeded once after a restart.' },
+  maxRunsCompletes: { page: 'schedules.md', quote: 'the task completes after `max_runs` scheduled runs' },
+  endCompletes: { page: 'schedules.md', quote: 'It fires neither before `starts_at` nor after `ends_at`' },
+  historyAppliesAtOnce: {
+    page: 'backups.md',
+    quote: 'A changed limit also applies to the data that is already stored.',
+  },
+  movedRunKeepsNominalTime: { page: 'schedules.md', quote: 'A moved run keeps its local time and its [nominal time]' },
+  jitterDelaysRun: { page: 'schedules.md', quote: 'each task runs up to five minutes after its scheduled time' },
+  startDeadlineFromUpstream: {
+    page: 'schedules.md',
+    quote: "the deadline counts from the due time or the upstream task's success, whichever is later.",
+  },
+  skippedUpstreamBlocks: {
+    page: 'dependencies.md',
+    quote: '| Skips the occurrence | Is blocked, with the cause `missed` |',
+  },
+  backfillNeedsUpstream: {
+    page: 'dependencies.md',
+    quote: 'A backfill of a dependent task does wait: each of its runs needs the upstream run for that time.',
+  },
+  manualRunOutsideSchedule: { page: 'tasks.md', quote: 'To add one run outside the schedule' },
+  restoreForgetsHistory: { page: 'tasks.md', quote: "It does not get the old task's history" },
+  cancelledTaskComesBack: {
+    page: 'tasks.md',
+    quote: 'The next `PUT` or `apply` recreates it if it has due times left.',
+  },
+  unlistedMissedRun: {
+    page: 'known-issues.md',
+    quote: 'The run could not reach its target, and `overlap: replace` cancelled it',
+  },
+  timeoutIsLease: {
+    page: 'workers.md',
+    quote: 'A job of 20 minutes therefore needs no setting.',
+  },
+} satisfies Record<string, Exception>;
+
+/**
+ * Faults of the product that wait for their repair. The laws leave out just these parts. When you repair one, delete
+ * its row, and the type checker finds the code to delete.
+ */
+export const OPEN_FAULTS = {
+  dryRunInQuery: 'Some writes ignore `dry_run` in the query, and take effect.',
+  automaticTimeoutIsShortened: 'Unrelated settings cut the automatic timeout of a first attempt to 30 seconds.',
+  automaticTimeoutIsHidden:
+    'A task shows `timeout: 30s` for its automatic timeout, and writing that value replaces it.',
+  respellingDropsRuns: 'Another spelling of a schedule counts as a new schedule, so overdue runs vanish.',
+};
+
+export type ExceptionName = keyof typeof EXCEPTIONS | keyof typeof OPEN_FAULTS;
+
+/** Returns `applies`. The name ties the condition to its sentence of the manual. */
+export const isExcused = (_: ExceptionName, applies = true): boolean => applies;

@@ -1,0 +1,96 @@
+/**
+ * The facts of a world are what its user can see at the end of a scenario: the results of the writes, what the targets
+ * received, and what the API reports. Two worlds agree if they have the same facts at nearly the same times.
+ */
+import assert from 'node:assert/strict';
+import type { Execution } from '../../../src/client/responses.ts';
+import { omitFields } from './fields.ts';
+import type { Play } from './play.ts';
+import { toTimestamp } from './world/api.ts';
+import type { Alert } from './world/targets.ts';
+
+export interface Fact {
+  readonly kind: 'write' | 'call' | 'alert' | 'state' | 'health' | 'report';
+  /** The task's key. Empty for a write. */
+  readonly key: string;
+  readonly text: string;
+  readonly atMs?: number;
+  /** Only for a call. */
+  readonly nominalAtMs?: number;
+}
+
+/** A variation can delay a run by an election or a few turns. Every policy acts on a larger scale. */
+const TOLERANCE_MS = 15_000;
+const LISTED_DIFFERENCES_MAX = 5;
+const LISTED_RUNS_MAX = 30;
+
+export async function collectFacts(play: Play): Promise<Fact[]> {
+  const { calls, alerts } = play.world.targets;
+  const facts: Fact[] = play.writes.map((text) => ({ kind: 'write', key: '', text }));
+  for (const { key, nominalAt, status, atMs } of calls) {
+    const text = `for ${nominalAt}: ${status ?? 'no response'}`;
+    facts.push({ kind: 'call', key, text, atMs, nominalAtMs: Date.parse(nominalAt) });
+  }
+  for (const { atMs, body } of alerts)
+    facts.push({ kind: 'alert', key: body.task?.key ?? '', text: `${body.type}${formatBlocker(body)}`, atMs });
+  for (const key of play.keys) facts.push(...(await collectTaskFacts(play, key)));
+  return facts;
+}
+
+async function collectTaskFacts(play: Play, key: string): Promise<Fact[]> {
+  const task = await play.readTask(key);
+  if (task === null || (await play.isPastRetention(key))) return [];
+  // While a run waits, `next_at` can be its due time or the following one.
+  const next = task.health === 'healthy' ? `, next at ${task.next_at}` : '';
+  // The columns say what became of each due time. The reasons within a column depend on how the run was created.
+  const columns = omitFields((await play.readReport(key)) ?? {}, ['outcomes', 'counts_only']);
+  return [
+    { kind: 'state', key, text: task.state },
+    { kind: 'health', key, text: `${task.health}${formatBlocker(task.health_cause)}${next}` },
+    { kind: 'report', key, text: JSON.stringify(columns) },
+  ];
+}
+
+const formatBlocker = (cause?: Pick<Alert, 'upstream'> | null): string =>
+  cause?.upstream ? ' (blocked by its upstream task)' : '';
+
+const formatFact = ({ kind, key, text, atMs }: Fact): string =>
+  [kind, key, text, atMs === undefined ? '' : `at ${toTimestamp(atMs)}`].filter((part) => part !== '').join(' ');
+
+const isSameFact = (one: Fact, other: Fact): boolean =>
+  one.kind === other.kind &&
+  one.key === other.key &&
+  one.text === other.text &&
+  Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= TOLERANCE_MS;
+
+/** In the message, `-` marks a fact of only the first world, and `+` one of only the second. */
+export function assertSameFacts(first: readonly Fact[], second: readonly Fact[]): void {
+  const onlyInFirst: Fact[] = [];
+  const onlyInSecond = [...second];
+  for (const fact of first) {
+    const index = onlyInSecond.findIndex((other) => isSameFact(fact, other));
+    if (index === -1) onlyInFirst.push(fact);
+    else onlyInSecond.splice(index, 1);
+  }
+  const list = (sign: string, facts: readonly Fact[]): string[] =>
+    facts.slice(0, LISTED_DIFFERENCES_MAX).map((fact) => `${sign} ${formatFact(fact)}`);
+  const differences = [...list('-', onlyInFirst), ...list('+', onlyInSecond)];
+  assert.ok(differences.length === 0, ['the worlds differ', ...differences].join('\n'));
+}
+
+/** Describes a world for the reader of a replay: its definitions, its facts, and the history of its runs. */
+export async function describeWorld(play: Play): Promise<string> {
+  const lines = [...play.definitions].map(([key, definition]) => `task ${key} ${JSON.stringify(definition)}`);
+  lines.push(...(await collectFacts(play)).map(formatFact));
+  for (const key of play.keys) {
+    const runs = await play.listNewestRuns(key, LISTED_RUNS_MAX);
+    for (const run of runs.toReversed()) lines.push(`run ${key} ${formatRun(run)}`);
+  }
+  return lines.join('\n');
+}
+
+function formatRun({ run, trigger, scheduled_at, state, ended_at, attempts }: Execution): string {
+  const { error, excerpt } = attempts.at(-1) ?? {};
+  const end = ended_at === null ? null : `at ${ended_at}`;
+  return [run, `(${trigger})`, `for ${scheduled_at}:`, state, end, error, excerpt].filter(Boolean).join(' ');
+}

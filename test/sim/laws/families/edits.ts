@@ -1,0 +1,156 @@
+/**
+ * Laws about operations that leave a task as it was: an edit that says the same, an edit that is undone at once, and a
+ * pause or restart that ends at once. The second world performs the operation before every step of the history, so it
+ * meets runs that are overdue, in flight, waiting or being retried.
+ */
+import assert from 'node:assert/strict';
+import fc from 'fast-check';
+import type { Calendar, Task } from '../../../../src/client/responses.ts';
+import { isExcused } from '../exceptions.ts';
+import type { Fact } from '../facts.ts';
+import { anyField, DISTANT_DATE, FIELDS, type Fields, omitFields, pickFields } from '../fields.ts';
+import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
+import type { Play } from '../play.ts';
+import { usesField } from '../scenario.ts';
+import { type Definition, isAccepted, pathOf, toTimestamp } from '../world/api.ts';
+import { callbackOf } from '../world/http-targets.ts';
+import { APP } from '../world/worker.ts';
+
+/** Returns the fields of a task's response that a write accepts. */
+const definitionOf = (task: Task): Definition =>
+  pickFields({ ...task }, ['schedule', 'callback', 'after', ...Object.keys(FIELDS)]);
+
+const isRearmedAlert = ({ kind, text }: Fact): boolean =>
+  isExcused('updateRearmsAlert', kind === 'alert' && text !== 'execution.succeeded');
+
+/** These writes must not count as an update at all. */
+const REPEATED_WRITES = {
+  'put-what-was-read': forActiveTasks(async (play, key, task) =>
+    assertAccepted(await play.ask('PUT', pathOf(key), definitionOf(task)), 'a PUT of what was read'),
+  ),
+  async 'bulk-write'(play: Play) {
+    const tasks = [...play.definitions].map(([key, definition]) => ({ key, ...definition }));
+    const existing = await Promise.all(play.keys.map((key) => play.readTask(key)));
+    if (tasks.length === play.keys.length && existing.every(isActive))
+      assertAccepted(await play.ask('POST', '/v1/tasks/bulk', { tasks }), 'the same definitions');
+  },
+  /** Adds or removes a holiday that no scenario reaches. */
+  async 'distant-holiday'(play: Play) {
+    const { days } = (await play.ask<Calendar>('GET', '/v1/calendars/office')).json;
+    const toggled = days.includes(DISTANT_DATE)
+      ? [...days.filter((day) => day !== DISTANT_DATE), '2036-12-20']
+      : [...days, DISTANT_DATE];
+    assertAccepted(await play.ask('PUT', '/v1/calendars/office', toggled), 'the calendar');
+  },
+};
+
+/** These are updates, but they change no due time and no policy. */
+const HARMLESS_UPDATES = {
+  'patch-schedule': forActiveTasks((play, key, { schedule }) => play.ask('PATCH', pathOf(key), { schedule })),
+  'patch-what-was-read': forActiveTasks((play, key, task) => {
+    const omitted = isExcused('automaticTimeoutIsHidden') ? ['timeout'] : [];
+    return play.ask('PATCH', pathOf(key), omitFields(definitionOf(task), omitted));
+  }),
+  describe: forActiveTasks((play, key) =>
+    play.ask('PATCH', pathOf(key), { description: toTimestamp(play.world.nowMs) }),
+  ),
+  respell: forActiveTasks(async (play, key, task) => {
+    const { schedule, respelled } = play.cadence;
+    if (isExcused('respellingDropsRuns', Date.parse(task.next_at ?? '') <= play.world.nowMs || task.state === 'paused'))
+      return;
+    if (task.schedule === schedule) await play.ask('PATCH', pathOf(key), { schedule: respelled });
+    if (task.schedule === respelled) await play.ask('PATCH', pathOf(key), { schedule });
+  }),
+};
+
+const SAME_EDITS = { ...REPEATED_WRITES, ...HARMLESS_UPDATES };
+
+/** An edit that says the same changes nothing. */
+const sameEdit: Law<keyof typeof SAME_EDITS> = {
+  choices: fc.constantFrom(...namesOf(SAME_EDITS)),
+  check: (trial, edit) =>
+    trial.assertNoEffect(
+      { betweenSteps: SAME_EDITS[edit] },
+      (fact) => edit in HARMLESS_UPDATES && isRearmedAlert(fact),
+    ),
+};
+
+/** An edit that is undone at once changes nothing. */
+const editUndone: Law<Fields> = {
+  choices: anyField,
+  check(trial, field) {
+    const [name = ''] = Object.keys(field);
+    trial.excuseIf('endCompletes', name === 'ends_at');
+    trial.excuseIf('maxRunsCompletes', name === 'max_runs');
+    trial.excuseIf('historyAppliesAtOnce', name === 'history');
+    trial.excuseIf('automaticTimeoutIsHidden', name === 'timeout');
+    trial.excuseIf('intervalAnchor', name === 'starts_at' && trial.scenario.cadence === 'interval');
+    const betweenSteps = forActiveTasks(async (play, key, task) => {
+      const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
+      if (isAccepted(edit))
+        assertAccepted(await play.ask('PATCH', pathOf(key), { [name]: definitionOf(task)[name] }), 'the undo');
+    });
+    return trial.assertNoEffect({ betweenSteps }, isRearmedAlert);
+  },
+};
+
+const ROUND_TRIPS = {
+  'task-pause': forActiveTasks(async (play, key, { state }) => {
+    if (state === 'paused') return;
+    await play.ask('POST', `${pathOf(key)}/pause`);
+    assertAccepted(await play.ask('POST', `${pathOf(key)}/resume`), 'the resume');
+  }),
+  async 'job-pause'(play: Play) {
+    for (const job of play.keys) {
+      await play.ask('POST', '/v1/cluster/pause-jobs', { app: APP, job });
+      await play.ask('POST', '/v1/cluster/resume-jobs', { app: APP, job });
+    }
+  },
+  async 'cluster-pause'(play: Play) {
+    await play.ask('POST', '/v1/cluster/pause');
+    await play.ask('POST', '/v1/cluster/resume');
+  },
+  async restart({ world }: Play) {
+    // An attempt in flight would be lost with the node.
+    if (await world.hasAttemptInFlight()) return;
+    await world.kill();
+    await world.start();
+  },
+};
+
+/** A pause or a restart that ends at once changes nothing. */
+const roundTrip: Law<keyof typeof ROUND_TRIPS> = {
+  choices: fc.constantFrom(...namesOf(ROUND_TRIPS)),
+  check(trial, trip) {
+    const { scenario } = trial;
+    const isDowntime = trip === 'restart' || trip === 'cluster-pause';
+    trial.excuseIf('rateAfterRestart', trip === 'restart' && usesField(scenario, 'limit', 'slow'));
+    // Runs that wait for a limit are late, and have not started.
+    trial.excuseIf('misfireAfterDowntime', isDowntime && usesField(scenario, 'limit'));
+    return trial.assertNoEffect({ betweenSteps: ROUND_TRIPS[trip] });
+  },
+};
+
+/** A PUT gives a task the definition that it would give a new task, whatever has happened to the old one. */
+const putForgets: Law<'schedule' | 'other'> = {
+  choices: fc.constantFrom('schedule', 'other'),
+  check: (trial, which) =>
+    trial.play({}, async (play) => {
+      for (const key of play.keys) {
+        const timing = key === 'a' ? { schedule: play.cadence[which] } : { after: ['a'] };
+        const definition = { ...timing, callback: callbackOf(key) };
+        const created = await play.ask<Task>('PUT', pathOf(`new-${key}`), definition);
+        const replaced = await play.ask<Task>('PUT', pathOf(key), definition);
+        assertAccepted(replaced, `the PUT of ${key}`);
+        assert.ok(isActive(replaced.json), `the PUT leaves ${key} ${replaced.json.state}`);
+        assert.deepEqual(definitionOf(replaced.json), definitionOf(created.json));
+      }
+    }),
+};
+
+export const EDIT_LAWS = {
+  'same-edit': sameEdit,
+  'edit-undone': editUndone,
+  'round-trip': roundTrip,
+  'put-forgets': putForgets,
+};

@@ -1,0 +1,78 @@
+/**
+ * Laws about settings that must not matter. A default that is spelled out, a limit that is never reached and a holiday
+ * in ten years all take the node down other code paths, such as those without look-ahead, but must change no run.
+ */
+import fc from 'fast-check';
+import { isExcused } from '../exceptions.ts';
+import { assertSameFacts } from '../facts.ts';
+import { anyNeutralField, type Fields, omitFields, SCHEDULE_FIELDS } from '../fields.ts';
+import { assertAccepted, type Law, namesOf } from '../law.ts';
+import type { Play, Variation } from '../play.ts';
+import { type Key, type Scenario, usesField } from '../scenario.ts';
+import type { Definition } from '../world/api.ts';
+import { originOf } from '../world/http-targets.ts';
+
+/** The same history twice gives the same facts. If this fails, the other laws mean nothing. */
+const repeatable: Law = { check: (trial) => trial.assertNoEffect({}) };
+
+const NAMESPACE = 'team';
+
+const CLUSTER_SETTINGS = {
+  none: {},
+  quota: {
+    namespace: NAMESPACE,
+    async prepare(play: Play) {
+      const quota = { namespace: NAMESPACE, tasks: 1_000, in_flight: 1_000 };
+      assertAccepted(await play.ask('POST', '/v1/cluster/set-quota', quota), 'the quota');
+    },
+  },
+  concurrency: {
+    async prepare(play: Play) {
+      for (const key of play.keys)
+        assertAccepted(
+          await play.ask('PUT', '/v1/targets', { url: originOf(key), concurrency: 64 }),
+          'the concurrency',
+        );
+    },
+  },
+} satisfies Record<string, Variation>;
+
+/** Lists the neutral fields that the node would refuse for this task, or that are not neutral beside its other fields. */
+function listUnsuitableFields(scenario: Scenario, definition: Definition, key: Key): string[] {
+  const isJob = scenario[key]?.isJob === true;
+  const names = isJob ? ['signature', 'success_if'] : ['priority', 'group', 'group_concurrency', 'deadline'];
+  // Only one-time jobs have a retention of their own.
+  names.push('retention');
+  if (usesField(scenario, 'completion')) names.push('group_concurrency', 'success_if');
+  if (definition.schedule === undefined) names.push(...SCHEDULE_FIELDS);
+  if (isExcused('intervalAnchor', scenario.cadence === 'interval')) names.push('starts_at');
+  return names;
+}
+
+/** Neutral values of task fields, and cluster settings that are never reached, change nothing. */
+const neutralSetting: Law<{ fields: readonly Fields[]; setting: keyof typeof CLUSTER_SETTINGS }> = {
+  choices: fc.record({
+    fields: fc.array(anyNeutralField, { maxLength: 8, size: 'max' }),
+    setting: fc.constantFrom(...namesOf(CLUSTER_SETTINGS)),
+  }),
+  async check(trial, { fields, setting }) {
+    const { scenario } = trial;
+    const neutral: Fields = Object.assign({}, ...fields);
+    const used = Object.keys(neutral).filter((name) => usesField(scenario, name));
+    const define = (definition: Definition, key: Key): Definition => ({
+      ...omitFields(neutral, [...used, ...listUnsuitableFields(scenario, definition, key)]),
+      ...definition,
+    });
+    // With a `timeout` of its own, a task has no automatic one that a setting could shorten.
+    const fixTimeout = (definition: Definition): Definition =>
+      isExcused('automaticTimeoutIsShortened') ? { timeout: '10m', ...definition } : definition;
+    const plain = await trial.observe({ define: fixTimeout });
+    const varied = await trial.observe({
+      ...CLUSTER_SETTINGS[setting],
+      define: (task, key) => fixTimeout(define(task, key)),
+    });
+    assertSameFacts(plain, varied);
+  },
+};
+
+export const SETTING_LAWS = { repeatable, 'neutral-setting': neutralSetting };

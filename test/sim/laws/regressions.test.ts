@@ -1,0 +1,65 @@
+/** Shrunk cases that have broken a law. `npm run sim -- --laws --case JSON` prints the worlds of such a case. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Case, formatReplayCommand, judgeCase, narrowCase } from './cases.ts';
+import { PLAIN_TASK, type Scenario } from './scenario.ts';
+import { ALERTS_URL } from './world/targets.ts';
+
+const BASE: Scenario = { startDate: '2027-02-24', cadence: 'hourly', a: PLAIN_TASK, b: null, steps: [] };
+const JOB = { ...PLAIN_TASK, isJob: true };
+const ALERTING = { on_failure: { url: ALERTS_URL } };
+
+const CASES: Record<string, Case> = {
+  'a month-end run that is moved to Friday does not wait for the upstream run of Sunday': {
+    law: 'done-upstream',
+    choice: 'daily',
+    scenario: { ...BASE, cadence: 'monthEnd', a: { ...PLAIN_TASK, fields: { otherwise: 'previous_workday' } } },
+  },
+  'the start deadline of a dependent task holds after downtime': {
+    law: 'done-upstream',
+    choice: 'once',
+    scenario: {
+      ...BASE,
+      a: { ...PLAIN_TASK, fields: { start_within: '4m', ...ALERTING } },
+      steps: [{ action: 'downtime', key: 'a', afterPeriods: 0.57 }],
+    },
+  },
+  'a resumed job that inherits its schedule runs once': {
+    law: 'inherited-twin',
+    scenario: { ...BASE, a: JOB, steps: [{ action: 'job-pause', key: 'b', afterPeriods: 3.37 }] },
+  },
+  'a paused dependent job gives up, and alerts': {
+    law: 'done-upstream',
+    choice: 'once',
+    scenario: {
+      ...BASE,
+      a: { ...JOB, fields: { give_up_after: '11m', ...ALERTING } },
+      steps: [{ action: 'job-pause', key: 'a', afterPeriods: 1.21 }],
+    },
+  },
+  'a file still applies when its chain has ended more than a week ago': {
+    law: 'apply-unchanged',
+    choice: { endsEarly: true },
+    scenario: { ...BASE, b: { ...PLAIN_TASK, schedule: 'inherited' } },
+  },
+  'a job waits when downtime ends on a holiday': {
+    law: 'job-like-callback',
+    scenario: {
+      ...BASE,
+      cadence: 'nightly',
+      a: { ...PLAIN_TASK, fields: { except: ['office'] } },
+      steps: [
+        { action: 'wait', key: 'a', afterPeriods: 0.13 },
+        { action: 'downtime', key: 'a', afterPeriods: 0.57 },
+      ],
+    },
+  },
+};
+
+for (const [title, given] of Object.entries(CASES))
+  test(title, async () => {
+    const narrowed = narrowCase(given);
+    const verdict = await judgeCase(narrowed);
+    const detail = verdict.kind === 'broken' ? verdict.message : verdict.kind;
+    assert.ok(verdict.kind === 'holds', `${detail}\n${formatReplayCommand(narrowed)}`);
+  });

@@ -1,0 +1,79 @@
+/**
+ * Stands in for the sockets under the production sender, so that a callback takes virtual time. The task with the key
+ * `a` calls `http://a.test/a`: each task has its own host, and therefore its own circuit breaker.
+ */
+import type { Client, Dispatcher } from 'undici';
+import type { Connection } from '../../../../src/node/delivery/http/connections/connection-pools.ts';
+import type { SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
+import { ALERTS_URL, type Headers, type TargetHost, type Targets } from './targets.ts';
+
+export const originOf = (key: string): string => `http://${key}.test`;
+export const callbackOf = (key: string) => ({ url: `${originOf(key)}/${key}` });
+const keyOf = (url: string | URL): string => new URL(url).hostname.replace('.test', '');
+
+const CONNECT_MS = 1;
+const CONTROLLER = { abort() {} } as unknown as Dispatcher.DispatchController;
+
+export class HttpTargets {
+  readonly #host: TargetHost;
+  readonly #targets: Targets;
+  readonly #open = new Set<Connection>();
+
+  constructor(host: TargetHost, targets: Targets) {
+    this.#host = host;
+    this.#targets = targets;
+  }
+
+  disconnect(): void {
+    this.#open.clear();
+  }
+
+  /** Answers the probe of a circuit breaker. */
+  readonly probe = (url: string | URL, done: (isUp: boolean) => void): void =>
+    this.#host.after(CONNECT_MS, () => done(!this.#targets.isUnreachable(keyOf(url))));
+
+  createPools(): NonNullable<SenderOptions['pools']> {
+    const close = (connection: Connection): void => void this.#open.delete(connection);
+    const unused = { openEarly() {}, closeUnused() {}, idle: 0, early: 0, open: 0, async close() {} };
+    return { acquire: (origin) => this.#connect(origin), release: close, drop: close, ...unused };
+  }
+
+  #connect(origin: string): Connection {
+    const dispatch: Client['dispatch'] = (request, handler) => {
+      this.#open.add(connection);
+      connection.expectResponse = () => this.#serve(connection, request, handler);
+      this.#host.after(CONNECT_MS, () => {
+        if (!this.#open.has(connection)) return;
+        if (this.#targets.isUnreachable(keyOf(origin))) handler.onResponseError?.(CONTROLLER, createRefusal());
+        else handler.onRequestStart?.(CONTROLLER, undefined);
+      });
+      return true;
+    };
+    const client = { dispatch } as Client;
+    const connection = { origin, client, reused: false, expectResponse() {}, onResponseHeaders() {} };
+    return connection;
+  }
+
+  #serve(connection: Connection, request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): void {
+    const response =
+      connection.origin + request.path === ALERTS_URL
+        ? this.#targets.receiveAlert(JSON.parse(String(request.body)))
+        : this.#targets.receiveRun(keyOf(connection.origin), parseHeaders(request.headers as readonly string[]));
+    this.#host.after(response.afterMs, () => {
+      if (!this.#open.has(connection)) return;
+      handler.onResponseStart?.(CONTROLLER, response.status, {});
+      handler.onResponseEnd?.(CONTROLLER, {});
+      response.onDelivered();
+    });
+  }
+}
+
+const createRefusal = (): Error =>
+  Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED', syscall: 'connect' });
+
+/** undici takes the headers as one list, in which each name is followed by its value. */
+function parseHeaders(list: readonly string[]): Headers {
+  const headers: Record<string, string> = {};
+  for (let at = 0; at < list.length; at += 2) headers[list[at] ?? ''] = list[at + 1] ?? '';
+  return headers;
+}

@@ -1,0 +1,112 @@
+/**
+ * The application behind a world's tasks. It records every run and alert that it receives, and decides the response.
+ * A response depends only on the task's behaviour and the run's nominal time, so two worlds get the same responses.
+ * Runs arrive here as callbacks (`http-targets.ts`) or as jobs (`worker.ts`).
+ */
+import { hashText } from '../../../../src/sim/hash.ts';
+import { isAccepted, type Method, type Reply } from './api.ts';
+import type { VirtualClock } from './virtual-clock.ts';
+
+export const ALERTS_URL = 'http://alerts.test/alerts';
+
+const PROMPT_MS = 5;
+
+export const BEHAVIOURS = {
+  succeeds: () => ({ status: 200, afterMs: PROMPT_MS }),
+  /** Fails without a retry. */
+  refuses: () => ({ status: 422, afterMs: PROMPT_MS }),
+  /** Refuses one nominal time in five. */
+  flaky: (nominalAt: string) => ({ status: hashText(nominalAt) % 5 === 0 ? 422 : 200, afterMs: PROMPT_MS }),
+  'fails-once': (_: string, isFirst: boolean) => ({ status: isFirst ? 500 : 200, afterMs: PROMPT_MS }),
+  fails: () => ({ status: 500, afterMs: PROMPT_MS }),
+  /** Outlasts the default timeout. */
+  slow: () => ({ status: 200, afterMs: 47_000 }),
+  /** Also outlasts the shortest period of a scenario. */
+  slower: () => ({ status: 200, afterMs: 403_000 }),
+  /** Succeeds, but its host refuses connections for a part of each half hour. */
+  unreachable: () => ({ status: 200, afterMs: PROMPT_MS }),
+};
+
+export type Behaviour = keyof typeof BEHAVIOURS;
+
+/** The circuit breaker's probes make a long outage expensive to simulate. */
+const OUTAGE = { everyMs: 1_800_000, lastsMs: 670_000 };
+/** A report must arrive after the response that announces it. */
+const REPORT_DELAY_MS = 100;
+
+export type Headers = Readonly<Record<string, string>>;
+
+/** One attempt, as the target saw it. */
+export interface Call {
+  readonly key: string;
+  readonly atMs: number;
+  readonly nominalAt: string;
+  /** Null until the response is delivered. It stays null if xcron gives up first. */
+  status: number | null;
+}
+
+/** The body of a notification. */
+export interface Alert {
+  readonly type: string;
+  readonly task?: { readonly key: string };
+  readonly upstream?: unknown;
+}
+
+/** How the transport must respond to an attempt. */
+export interface PlannedResponse {
+  readonly status: number;
+  readonly afterMs: number;
+  readonly onDelivered: () => void;
+}
+
+/** What the targets need from their world. */
+export interface TargetHost {
+  readonly clock: VirtualClock;
+  /** Schedules an event that gives the node work. */
+  after(delayMs: number, run: () => void): void;
+  /** Returns null while the node is down. */
+  send(method: Method, path: string, body?: object, headers?: Headers): Promise<Reply> | null;
+}
+
+export class Targets {
+  readonly calls: Call[] = [];
+  readonly alerts: { readonly atMs: number; readonly body: Alert }[] = [];
+  /** By task key. A task without an entry succeeds. */
+  readonly behaviours = new Map<string, Behaviour>();
+  readonly #host: TargetHost;
+
+  constructor(host: TargetHost) {
+    this.#host = host;
+  }
+
+  isUnreachable(key: string): boolean {
+    return this.behaviours.get(key) === 'unreachable' && this.#host.clock.nowMs() % OUTAGE.everyMs < OUTAGE.lastsMs;
+  }
+
+  receiveAlert(body: Alert): PlannedResponse {
+    this.alerts.push({ atMs: this.#host.clock.nowMs(), body });
+    return { status: 200, afterMs: PROMPT_MS, onDelivered: () => {} };
+  }
+
+  receiveRun(key: string, headers: Headers): PlannedResponse {
+    const nominalAt = headers['xcron-nominal-at'] ?? headers['xcron-scheduled-at'] ?? '';
+    const isFirst = !this.calls.some((other) => other.key === key && other.nominalAt === nominalAt);
+    const call: Call = { key, atMs: this.#host.clock.nowMs(), nominalAt, status: null };
+    this.calls.push(call);
+    const { status, afterMs } = BEHAVIOURS[this.behaviours.get(key) ?? 'succeeds'](nominalAt, isFirst);
+    const recordStatus = (): void => {
+      call.status = status;
+    };
+    if (headers['xcron-report-token'] === undefined) return { status, afterMs, onDelivered: recordStatus };
+
+    // With `completion: report`, the target accepts the run at once, and reports its outcome later.
+    const report = async (): Promise<void> => {
+      const path = `/v1/executions/${headers['webhook-id']}/report`;
+      const authorization = `Bearer ${headers['xcron-report-token']}`;
+      const body = { status: status === 200 ? 'succeeded' : 'failed' };
+      const reply = await this.#host.send('POST', path, body, { authorization });
+      if (reply !== null && isAccepted(reply)) recordStatus();
+    };
+    return { status: 202, afterMs: PROMPT_MS, onDelivered: () => this.#host.after(afterMs + REPORT_DELAY_MS, report) };
+  }
+}

@@ -1,0 +1,64 @@
+/** A worker that polls a world's node for jobs, and hands them to the targets. Each task is a job type of one app. */
+import assert from 'node:assert/strict';
+import type { ResponseOf } from '../../../../src/api/http/response-types.ts';
+import type { TargetHost, Targets } from './targets.ts';
+
+export const APP = 'app';
+
+/** The fields that make the task with this key a job. */
+export const jobFieldsOf = (key: string) => ({
+  name: `${APP}:${key}`,
+  callback: { url: `xcron://${APP}/${key}`, body: { job: key, data: null } },
+});
+
+const OFFER = { take: 16, wait_ms: 25_000 };
+/** This worker sends no heartbeats, so even a slow job must end within the shortest lease of a scenario. */
+const JOB_DURATION_MAX_MS = 17_000;
+const RECONNECT_MS = 20;
+
+type PollResponse = ResponseOf<'pollReceiver'>;
+
+export class Worker {
+  readonly #host: TargetHost;
+  readonly #targets: Targets;
+  #polls = 0;
+  #connection = new AbortController();
+
+  constructor(host: TargetHost, targets: Targets) {
+    this.#host = host;
+    this.#targets = targets;
+  }
+
+  connect(): void {
+    this.#connection = new AbortController();
+    void this.#offerSlots(this.#connection.signal);
+  }
+
+  disconnect(): void {
+    this.#connection.abort();
+  }
+
+  async #offerSlots(disconnected: AbortSignal): Promise<void> {
+    while (!disconnected.aborted) {
+      const reply = await this.#poll(OFFER);
+      if (reply === null || disconnected.aborted) return;
+      // A poll gets a 503 if the world has skipped its deadline.
+      assert.ok(reply.status === 200 || reply.status === 503, reply.text);
+      if (reply.status === 200) for (const job of (reply.json as PollResponse).jobs) this.#run(job);
+      else await new Promise<void>((resolve) => this.#host.clock.after(RECONNECT_MS, resolve));
+    }
+  }
+
+  #run({ lease, path, headers }: PollResponse['jobs'][number]): void {
+    const { status, afterMs, onDelivered } = this.#targets.receiveRun(path.slice('/'.length), headers);
+    this.#host.after(Math.min(afterMs, JOB_DURATION_MAX_MS), () => {
+      void this.#poll({ take: 0, wait_ms: 0, results: [{ lease, status }] });
+      onDelivered();
+    });
+  }
+
+  #poll(body: object) {
+    this.#polls += 1;
+    return this.#host.send('POST', `/v1/receivers/${APP}/poll`, { id: `p${this.#polls}`, ...body });
+  }
+}
