@@ -58,6 +58,7 @@ describe('`start_within` of a dependent task', () => {
 describe('a paused job with `after`', () => {
   for (const [misfire, hours] of [
     ['latest', ['08']],
+    ['skip', ['08']],
     ['all', ['01', '02', '03', '04', '05', '06', '07', '08']],
   ] as const)
     test(`with misfire ${misfire}, runs ${hours.length} of the times of its pause`, async (t) => {

@@ -1,0 +1,37 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { jobTypeResumedAtMs } from '../../../src/tasks/cluster/settings.ts';
+import { Scenario, START_MS } from '../scenario.ts';
+
+/** Members of 0.9.0 ignore the fields of entry version 19. An entry of version 18 must give every member their state. */
+
+const DUE_AT_MS = START_MS + 60_000;
+const RELEASED_AT_MS = DUE_AT_MS + 5_000;
+
+for (const [version, releasedAtMs, nextAttemptAtMs] of [
+  [18, RELEASED_AT_MS, RELEASED_AT_MS],
+  [19, DUE_AT_MS, START_MS],
+] as const)
+  test(`a release in an entry of version ${version} ${version === 18 ? 'ignores' : 'keeps'} its times`, () => {
+    const given = new Scenario().create({ after: ['dump'] }).at(RELEASED_AT_MS);
+    given.version = version;
+    given.claim();
+    const upstream = [{ key: 'dump', state: 'succeeded' }];
+    const times = { readyAtMs: DUE_AT_MS, queuedAtMs: START_MS };
+    const release = { type: 'UpstreamChecked', taskId: given.taskId, run: 1, upstream, isReleased: true, ...times };
+    given.apply({ requires: [], events: [release], by: 'schedule' });
+    assert.deepEqual([given.run(1).releasedAtMs, given.run(1).nextAttemptAtMs], [releasedAtMs, nextAttemptAtMs]);
+  });
+
+for (const [version, otherResumedAtMs] of [
+  [18, START_MS],
+  [19, 0],
+] as const)
+  test(`a resume in an entry of version ${version} counts for ${version === 18 ? 'all jobs' : 'its job type'}`, () => {
+    const given = new Scenario();
+    given.version = version;
+    for (const jobs of [['load'], []])
+      given.apply({ requires: [], events: [{ type: 'JobPausesSet', receiver: 'etl', jobs }], by: 'test' });
+    const resumedAtMs = ['load', 'mail'].map((job) => jobTypeResumedAtMs(given.state.meta(), 'etl', job));
+    assert.deepEqual(resumedAtMs, [START_MS, otherResumedAtMs]);
+  });
