@@ -48,7 +48,7 @@ const SPECS = {
   quotas: { label: 'quotas', isExported: true, fields: ['quotas'] },
   retention: { label: 'retention settings', isExported: true, fields: ['retention'] },
   schedulingPause: { label: 'the pause of all scheduling', isExported: false, fields: ['schedulingPaused'] },
-  jobPauses: { label: 'pauses of jobs', isExported: false, fields: ['pausedJobs', 'resumedJobs'] },
+  jobPauses: { label: 'pauses of jobs', isExported: false, fields: ['pausedJobs', 'resumedJobs', 'jobPausePeriods'] },
   tokens: { label: 'tokens', isExported: false, fields: ['tokens'] },
   signingKeys: { label: 'signing keys', isExported: false, fields: ['reportKey'] },
   history: {

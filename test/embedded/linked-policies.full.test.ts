@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { defineJob } from '../../src/client/client.ts';
 import { NIGHTLY, startLinkedTasks } from './linked-tasks.ts';
 
 /** A task with `after` follows the same policies as one without it. Most cases run the two side by side. */
@@ -27,6 +28,17 @@ describe('`start_within` of a dependent task', () => {
     await client().retry(failed);
     await advance('01T20:02');
     assert.deepEqual(takeCalls(), ['linked 01T09:00']);
+  });
+
+  test('also fails the run if retention has deleted the upstream run', async (t) => {
+    const { put, advance, stopUntil, takeCalls, alerts, runs } = await startLinkedTasks(t);
+    await put('a', { schedule: NIGHTLY, history: { age: '1h' } });
+    await put('linked', { ...morning, after: ['a'] });
+    await advance('01T08:00');
+    assert.deepEqual(await runs('a'), []);
+    await stopUntil('2027-03-01T20:00:00Z');
+    await advance('01T20:01');
+    assert.deepEqual([takeCalls(), describeAlerts(alerts)], [['a 01T02:00'], ['linked 01T20:00']]);
   });
 
   test('does not count the time until the upstream task has caught up', async (t) => {
@@ -77,6 +89,35 @@ describe('a paused job with `after`', () => {
         assert.deepEqual([key, callsOf(calls, key)], [key, hours.map((hour) => `01T${hour}:00`)]);
     });
 
+  test('runs once, also if another job is resumed before the scheduler continues', async (t) => {
+    const { put, putJob, work, pauseJobs, resumeJobs, advance, takeCalls, url } = await startLinkedTasks(t);
+    const operate = (name: string) => fetch(`${url()}/v1/cluster/${name}`, { method: 'POST' });
+    await put('a', { schedule: HOURLY });
+    for (const key of ['x', 'y']) await putJob(key, { after: ['a'] });
+    await work('x', 'y');
+    await pauseJobs('x', 'y');
+    await advance('01T08:30');
+    takeCalls();
+    assert.ok((await operate('pause')).ok);
+    for (const key of ['x', 'y']) await resumeJobs(key);
+    await operate('resume');
+    await advance('01T08:31');
+    assert.deepEqual(takeCalls().sort(), ['x 01T08:00', 'y 01T08:00']);
+  });
+
+  test('keeps the times of a catch-up that were due before the pause', async (t) => {
+    const { putJob, work, pauseJobs, resumeJobs, advance, stopUntil, takeCalls } = await startLinkedTasks(t);
+    await putJob('a', { schedule: HOURLY, misfire: 'all' });
+    await putJob('b', { after: ['a'] });
+    await stopUntil('2027-03-01T08:30:00Z');
+    await advance('01T08:31');
+    await pauseJobs('b');
+    await resumeJobs('b');
+    await work('a', 'b');
+    await advance('01T08:35');
+    assert.equal(callsOf(takeCalls(), 'b').length, 8);
+  });
+
   for (const limit of [{ give_up_after: '2h' }, { start_within: '2h' }])
     test(`fails and alerts at its ${Object.keys(limit)}`, async (t) => {
       const { put, putJob, work, pauseJobs, advance, alerts, states } = await startLinkedTasks(t);
@@ -104,6 +145,21 @@ describe('a paused job with `after`', () => {
     await advance('01T05:01');
     assert.deepEqual([takeCalls(), (await runs('linked'))[0].state], [['a 01T02:00'], 'waiting']);
   });
+});
+
+test('a job with `overlap: skip` keeps its missed run, which supersedes a retry from before the downtime', async (t) => {
+  const { putJob, work, advance, stopUntil, takeCalls, client } = await startLinkedTasks(t);
+  await putJob('job', { schedule: NIGHTLY, overlap: 'skip', retry: { attempts: 50 } });
+  const job = defineJob('job', { run: () => Promise.reject(new Error('broken')) });
+  await client()
+    .app('shop', { job })
+    .work({ sync: false, onError() {} });
+  await advance('01T02:00');
+  await stopUntil('2027-03-02T05:00:00Z');
+  await advance('02T05:01');
+  await work('job');
+  await advance('02T09:00');
+  assert.deepEqual(takeCalls(), ['job 02T02:00']);
 });
 
 describe('downtime that ends on a day off', () => {
@@ -179,7 +235,47 @@ describe('a dependent task under a rate limit', () => {
     });
 });
 
+test('a dependent task under a rate limit keeps up with an upstream task that takes longer than its period', async (t) => {
+  const { put, clock, client, callAges, statuses, target } = await startLinkedTasks(t);
+  await client().setLimit('slow', { rate: '2/h' });
+  statuses.a = 202;
+  await put('a', { schedule: '*/5 * * * *', completion: 'report' });
+  await put('b', { after: ['a'], limit: 'slow' });
+  await clock.advance('6m');
+  for (let run = 0; run < 15; run += 1) {
+    await clock.advance('5m');
+    const { headers } = target.received.filter(({ path }) => path === '/a')[run];
+    await client().report({ id: headers['webhook-id'], token: headers['xcron-report-token'] }, { status: 'succeeded' });
+  }
+  const agesMs = callAges.filter(({ key }) => key === 'b').map(({ ageMs }) => ageMs);
+  assert.deepEqual([agesMs.length, agesMs.filter((ageMs) => ageMs > 11 * 60_000)], [3, []]);
+});
+
 describe('a task with an inherited schedule', () => {
+  test('keeps the runs of a catch-up under a limit, while later runs are released', async (t) => {
+    const { put, advance, stopUntil, takeCalls, client } = await startLinkedTasks(t);
+    await client().setLimit('slow', { rate: '4/h' });
+    await put('a', { schedule: HOURLY, misfire: 'all' });
+    await put('b', { after: ['a'], limit: 'slow' });
+    await stopUntil('2027-03-01T06:30:00Z');
+    await advance('01T08:55');
+    assert.deepEqual(
+      callsOf(takeCalls(), 'b').sort().slice(0, 6),
+      [1, 2, 3, 4, 5, 6].map((hour) => `01T0${hour}:00`),
+    );
+  });
+
+  test('is blocked while its missed times wait for a paused upstream job', async (t) => {
+    const { put, putJob, pauseJobs, advance, stopUntil, client } = await startLinkedTasks(t);
+    await putJob('a', { schedule: HOURLY });
+    await put('b', { after: ['a'] });
+    await pauseJobs('a');
+    await stopUntil('2027-03-01T06:30:00Z');
+    await advance('01T06:31');
+    const { health, health_cause } = await client().get({ key: 'b' });
+    assert.deepEqual([health, health_cause.upstream], ['blocked', 'a']);
+  });
+
   test('records the times that its upstream task has skipped as one span', async (t) => {
     const { put, advance, stopUntil, takeCalls, client, states } = await startLinkedTasks(t);
     await put('a', { schedule: '* * * * *' });

@@ -62,7 +62,7 @@ describe('a move to a workday', () => {
 
 describe('an upstream task whose ledger has only counts for a day', () => {
   /** Runs `a` every five minutes until 20:00. It fails at irregular times, and retains only its newest success. */
-  async function startFlakyDay(t) {
+  async function startFlakyDay(t, firstFields = {}) {
     const linked = await startLinkedTasks(t);
     const { put, target, clock, advance } = linked;
     const { respond } = target;
@@ -76,7 +76,10 @@ describe('an upstream task whose ledger has only counts for a day', () => {
       succeeded.push(clock.now().toISOString().slice(8, 16));
       return status;
     };
-    await put('a', { schedule: '*/5 * * * *', history: { runs: 1 }, on_failure: { url: null } });
+    const fields = { schedule: '*/5 * * * *', history: { runs: 1 }, on_failure: { url: null } };
+    await put('a', { ...fields, ...firstFields });
+    await advance('01T03:01');
+    await put('a', fields);
     await advance('01T20:01');
     linked.takeCalls();
     return { ...linked, succeeded };
@@ -96,6 +99,14 @@ describe('an upstream task whose ledger has only counts for a day', () => {
       ...succeeded.map((time) => `own ${minuteLater(time)}`),
     ]);
     assert.deepEqual(alerts, []);
+  });
+
+  test('releases no run for a time at which the upstream task had ended', async (t) => {
+    const { put, client, advance, takeCalls, states } = await startFlakyDay(t, { ends_at: '2027-03-01T02:01:00Z' });
+    await put('b', { after: ['a'] });
+    await client().backfill({ key: 'b' }, { from: '2027-03-01T02:02:00Z', to: '2027-03-01T02:16:00Z' });
+    await advance('01T20:03');
+    assert.deepEqual([takeCalls(), await states('b')], [[], ['failed', 'failed', 'failed']]);
   });
 
   test('fails the runs of a backfill and alerts if the failures are no longer known', async (t) => {

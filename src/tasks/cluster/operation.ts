@@ -2,6 +2,7 @@ import type { Calendars } from '../../schedule/types.ts';
 import type { StoredToken, TokenGrant } from '../access/grant.ts';
 import type { CommandId } from '../decide/command.ts';
 import type { RetentionChanges, RetentionSettings } from '../retention/retention-policy.ts';
+import type { JobPausePeriod } from './job-pauses.ts';
 import type { QuotaChanges, Quotas } from './quotas.ts';
 
 /** A limit that several tasks share. At least one of the two fields is set. */
@@ -38,8 +39,10 @@ export interface ClusterSettings {
   readonly schedulingPaused?: true;
   /** By the internal name of a worker: its paused job types, sorted. Null is the whole worker name. Since entry version 11. */
   readonly pausedJobs?: Readonly<Record<string, readonly (string | null)[]>>;
-  /** When jobs of a worker name were last resumed, oldest first. Since entry version 11, and `jobs` since 19. */
-  readonly resumedJobs?: readonly (readonly [receiver: string, atMs: number, jobs?: readonly (string | null)[]])[];
+  /** When jobs of a worker name were last resumed, oldest first. Since entry version 11. */
+  readonly resumedJobs?: readonly (readonly [receiver: string, atMs: number])[];
+  /** Least recently changed first. Since entry version 19. */
+  readonly jobPausePeriods?: readonly JobPausePeriod[];
   /** Names of the drained nodes, sorted. They get no claims and cannot be the leader. */
   readonly drained?: readonly string[];
   /** Limits that tasks can share, sorted by name. Absent if there are none. */

@@ -58,16 +58,6 @@ export type SettingEvent =
 export const jobsResumedAtMs = ({ resumedJobs }: StateMeta, receiver: string | null): number =>
   (receiver === null ? undefined : resumedJobs?.find(([name]) => name === receiver)?.[1]) ?? 0;
 
-/** Like `jobsResumedAtMs`, but returns 0 if that resume is known to have been for other job types only. */
-export function jobTypeResumedAtMs(
-  { resumedJobs }: StateMeta,
-  receiver: string | null,
-  jobType: string | null,
-): number {
-  const [, atMs = 0, jobTypes = [null]] = resumedJobs?.find(([name]) => name === receiver) ?? [];
-  return jobTypes.includes(null) || jobTypes.includes(jobType) ? atMs : 0;
-}
-
 export const listJobPauses = (
   { pausedJobs = {} }: Pick<StateMeta, 'pausedJobs'>,
   receiver: string,

@@ -33,11 +33,11 @@ export function decidePolicies(
   task: Task,
   execution: Execution | undefined,
   context: ClaimContext & MisfireContext,
-  hasStoppedHandler: boolean,
+  hasUnfinishedRun: boolean,
 ): PolicyDecision | null {
   const skipped =
     execution === undefined
-      ? decideSkipDueTimes(task, context, hasStoppedHandler)
+      ? decideSkipDueTimes(task, context, hasUnfinishedRun)
       : decideSkipMissedRun(task, execution, context);
   if (skipped !== null) return { decision: skipped };
   // Members below this feature level cannot postpone a run until the end of a calendar's excluded days.

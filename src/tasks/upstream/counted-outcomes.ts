@@ -1,11 +1,14 @@
 /**
  * Did an upstream occurrence succeed, if its run is deleted and the ledger has only counts for its day?
  *
- * Suppose that the ledger counts 207 successes and 27 failures between 00:05 and 19:30. Retention deletes successful
- * runs early, but keeps dead letters. If all 27 are retained, every other occurrence in that range has succeeded.
+ * Suppose that the ledger counts 207 successes and 27 failures between 00:05 and 19:30, when the schedule had 234
+ * occurrences. Retention deletes successful runs early, but keeps dead letters. If all 27 are retained, every other
+ * occurrence in that range has succeeded.
  */
 
-import { outcomeOfRun } from '../evolve/evolve-occurrences.ts';
+import { DAY_MS } from '../../lib/base/time-units.ts';
+import type { OccurrenceSpan } from '../../schedule/types.ts';
+import { outcomeOfRun, toSingleSpan } from '../evolve/evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
 import { clipSpan, type LedgerSpan } from '../ledger/ledger.ts';
 import { overlaps, takeContiguousRuns } from '../occurrences/backfill.ts';
@@ -32,19 +35,44 @@ function readSuccesses(
   planner: SchedulePlanner,
 ): CountedOutcome {
   const { task } = facts;
-  const { isRepeat } = successes;
+  const { isRepeat, fromMs, throughMs } = successes;
+  // The two ends of a span are exact.
+  if (nominalMs === fromMs || nominalMs === throughMs) return 'succeeded';
   const runs = facts.runs.filter(({ trigger }) => trigger === (isRepeat ? 'backfill' : 'schedule'));
-  const others = facts.spans.filter((span) => span.isRepeat === isRepeat && span.outcome !== 'succeeded');
+  const spans = facts.spans.filter((span) => span.isRepeat === isRepeat);
+  const others = spans.filter((span) => span.outcome !== 'succeeded' && overlaps(nominalMs)(span));
   const hasOtherOutcome =
     runs.some((run) => nominalMsOf(run) === nominalMs) ||
     others.some((span) => !span.isApproximate && clipSpan(span, nominalMs, nominalMs + 1).length > 0);
-  if (hasOtherOutcome) return 'not_succeeded';
-  if ((task.ledger?.changedAtMs ?? 0) > successes.fromMs)
-    return isRetained(nominalMs, facts) ? 'not_succeeded' : 'unknown';
+  const hadNoRun = isRepeat ? !wasBackfilled(nominalMs, facts, planner) : isRetained(nominalMs, facts);
+  if (hasOtherOutcome || hadNoRun) return 'not_succeeded';
+  // Today's schedule does not show which times an earlier one had.
+  if ((task.ledger?.changedAtMs ?? 0) > fromMs) return 'unknown';
   if (nextNominalMs(task, nominalMs - 1, planner) !== nominalMs) return 'not_succeeded';
-  if (isRepeat ? !wasBackfilled(nominalMs, facts, planner) : isRetained(nominalMs, facts)) return 'not_succeeded';
-  const counted = others.filter((span) => span.isApproximate && overlaps(nominalMs)(span));
-  return counted.every((span) => hasAllDeadLetters(span, runs)) ? 'succeeded' : 'unknown';
+  const isProven =
+    others.every((span) => !span.isApproximate || hasAllDeadLetters(span, runs)) &&
+    countsEveryOccurrence(successes, { ...facts, spans, runs }, planner);
+  return isProven ? 'succeeded' : 'unknown';
+}
+
+/** Whether the day has no time without an outcome, as it has if the task's `ends_at` or `except` was lifted later. */
+function countsEveryOccurrence(
+  successes: LedgerSpan,
+  { task, spans, runs }: UpstreamFacts,
+  planner: SchedulePlanner,
+): boolean {
+  const dayOf = ({ fromMs }: LedgerSpan): number => Math.floor(fromMs / DAY_MS);
+  const counted = spans.filter((span) => span.isApproximate && dayOf(span) === dayOf(successes));
+  const fromMs = Math.min(...counted.map((span) => span.fromMs));
+  const throughMs = Math.max(...counted.map((span) => span.throughMs));
+  const isOpen = (run: Execution): boolean => task.openRuns.includes(run.run) && run.isRepeat === undefined;
+  const open = runs.filter(isOpen).map((run) => toSingleSpan(nominalMsOf(run)));
+  const { schedule } = task.definition;
+  const firstDueMs = planner.firstFireFromNominalMs(schedule, fromMs) ?? fromMs;
+  const lastDueMs = planner.firstFireFromNominalMs(schedule, throughMs) ?? throughMs;
+  const sumCounts = (all: readonly OccurrenceSpan[]): number =>
+    all.flatMap((span) => clipSpan(span, fromMs, throughMs + 1)).reduce((sum, { count }) => sum + count, 0);
+  return sumCounts([...spans, ...open]) === sumCounts(planner.listOccurrences(schedule, firstDueMs, lastDueMs));
 }
 
 /** Whether every run since this time is retained, so that an occurrence without a run had none. */

@@ -61,8 +61,10 @@ function isSuperseded(task: Task, earlier: Execution, later: Execution, { nowMs,
   if (earlier.scheduledAtMs >= later.scheduledAtMs) return false;
   if (overlap !== 'allow') return true;
   const sinceMs = Math.max(readySinceMs(earlier), earlier.createdAtMs);
-  // Its successor was due already, so the upstream task was catching up, and has selected this time (U7).
-  const isCatchUp = (planner.nextFireMs(schedule, earlier.scheduledAtMs) ?? Infinity) <= sinceMs;
+  // An upstream task that catches up has selected its times (U7). Those are released later after their due times than the
+  // next ones are, whereas a slow upstream task delays all runs alike.
+  const periodMs = (planner.nextFireMs(schedule, earlier.scheduledAtMs) ?? Infinity) - earlier.scheduledAtMs;
+  const isCatchUp = sinceMs - earlier.scheduledAtMs > nowMs - later.scheduledAtMs + periodMs / 2;
   return misfire !== 'all' && !isCatchUp && sinceMs < findOldestSendableMs(task, { nowMs, waitedSinceMs: 0 });
 }
 

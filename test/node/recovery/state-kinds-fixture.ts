@@ -58,6 +58,7 @@ export async function createCompleteBackup(directory: string): Promise<string> {
     pausedJobs: { shop: ['mail'] },
     problems: { revision: 1, items: [] },
     resumedJobs: [['shop', 1]],
+    jobPausePeriods: [{ receiver: 'shop', job: 'mail', sinceMs: 1, untilMs: null }],
     reportKey: 'report-key',
     targets: { 'https://api.example': { concurrency: 3 } },
     healthChecks: { 'https://api.example/v1': 'https://api.example/health' },

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { jobTypeResumedAtMs } from '../../../src/tasks/cluster/settings.ts';
 import { Scenario, START_MS } from '../scenario.ts';
 
 /** Members of 0.9.0 ignore the fields of entry version 19. An entry of version 18 must give every member their state. */
@@ -23,15 +22,19 @@ for (const [version, releasedAtMs, nextAttemptAtMs] of [
     assert.deepEqual([given.run(1).releasedAtMs, given.run(1).nextAttemptAtMs], [releasedAtMs, nextAttemptAtMs]);
   });
 
-for (const [version, otherResumedAtMs] of [
-  [18, START_MS],
-  [19, 0],
+for (const [version, periods] of [
+  [18, undefined],
+  [19, [{ receiver: 'etl', job: 'load', sinceMs: START_MS, untilMs: DUE_AT_MS }]],
 ] as const)
-  test(`a resume in an entry of version ${version} counts for ${version === 18 ? 'all jobs' : 'its job type'}`, () => {
+  test(`entries of version ${version} ${version === 18 ? 'omit' : 'record'} the period of a job pause`, () => {
     const given = new Scenario();
     given.version = version;
-    for (const jobs of [['load'], []])
-      given.apply({ requires: [], events: [{ type: 'JobPausesSet', receiver: 'etl', jobs }], by: 'test' });
-    const resumedAtMs = ['load', 'mail'].map((job) => jobTypeResumedAtMs(given.state.meta(), 'etl', job));
-    assert.deepEqual(resumedAtMs, [START_MS, otherResumedAtMs]);
+    const setPauses = (jobs) => ({
+      requires: [],
+      events: [{ type: 'JobPausesSet', receiver: 'etl', jobs }],
+      by: 'test',
+    });
+    given.apply(setPauses(['load']));
+    given.at(DUE_AT_MS).apply(setPauses([]));
+    assert.deepEqual(given.state.meta().jobPausePeriods, periods);
   });

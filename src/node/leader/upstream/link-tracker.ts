@@ -58,6 +58,7 @@ export class LinkTracker {
         this.#wakeDependents(this.#upstreamKeys.get(taskId), 'all');
         this.#wakeDependents(key ?? undefined, 'all');
         this.#upstreamKeys.delete(taskId);
+        this.missingSinceMs.delete(taskId);
         this.#newerThanList?.add(taskId);
         this.graph.set(taskId, definition);
         this.#onOwnEvent(taskId);
@@ -120,7 +121,10 @@ export class LinkTracker {
 
   #wakeDependents(key: NamespacedKey | undefined, which: 'all' | 'waiting'): void {
     if (key === undefined) return;
-    for (const { taskId } of this.graph.dependentsOf(key))
+    for (const { taskId } of this.graph.dependentsOf(key)) {
+      // The key may have a task again, so its next loss gets a new grace.
+      if (which === 'all') this.missingSinceMs.delete(taskId);
       if (which === 'all' || this.#waiting.has(taskId)) this.changed.add(taskId);
+    }
   }
 }

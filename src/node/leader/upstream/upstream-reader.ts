@@ -1,9 +1,11 @@
+import { DAY_MS } from '../../../lib/base/time-units.ts';
 import type { Projection } from '../../../store/state/projection.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { isJobPaused } from '../../../tasks/cluster/settings.ts';
 import { type Execution, nominalMsOf } from '../../../tasks/execution.ts';
 import { type LedgerSpan, listLedgerPageKeys, readLedger } from '../../../tasks/ledger/ledger.ts';
 import { type NamespacedKey, toNamespacedKey } from '../../../tasks/namespaced-key.ts';
+import { overlaps } from '../../../tasks/occurrences/backfill.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../../tasks/task-key.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
@@ -105,7 +107,8 @@ function needsDeadLetters(
   waiting: readonly Execution[],
 ): boolean {
   const oldestMs = Math.min(...waiting.map(nominalMsOf));
-  const hasMixedCounts = spans.some(({ isApproximate, outcome }) => isApproximate && outcome !== 'succeeded');
+  const isAwaited = overlaps(oldestMs - DAY_MS, Math.max(...waiting.map(nominalMsOf)));
+  const hasMixedCounts = spans.some((span) => span.isApproximate && span.outcome !== 'succeeded' && isAwaited(span));
   return hasMixedCounts && !isRetained(oldestMs, { runs: newest });
 }
 

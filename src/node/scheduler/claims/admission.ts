@@ -56,8 +56,6 @@ export interface DueRun extends QueuedRun {
   readonly isTrial: boolean;
   /** When the jobs of its app were last resumed. */
   readonly resumedAtMs: number;
-  /** Likewise, but 0 if that resume was only for other job types. */
-  readonly heldUntilMs: number;
 }
 
 /** What `admit` reads of the leader's state. */
@@ -105,9 +103,9 @@ export function admit(due: DueRun, view: AdmissionView, context: EvaluationConte
   }
   if (breaker === null) return applyPolicies(due, view, context);
   if (wasMissedInDowntime(task, execution, toMisfireContext(due, context), view.uptime.lastUpAtMs)) {
-    // The policies for downtime apply as if the target were up.
+    // The policies apply as if the target were up. `overlap` does not, because the outage may yet end the earlier run.
     const { awaySinceMs: _, ...withoutOutage } = context;
-    const decided = checkPolicies(due, view, withoutOutage);
+    const decided = checkPolicies(due, withoutOutage, false);
     if (decided !== null) return decided;
   }
   const isLeavingGate = due.key.gate === breaker.gate;
@@ -153,12 +151,10 @@ const toMisfireContext = ({ task, position, resumedAtMs }: DueRun, context: Eval
     : context;
 
 /** Skips, expires or postpones the run if its task says so. */
-function checkPolicies(due: DueRun, view: AdmissionView, context: EvaluationContext): Admission | null {
+function checkPolicies(due: DueRun, context: EvaluationContext, hasUnfinishedRun: boolean): Admission | null {
   const { task, execution } = due;
   if (execution !== undefined && isReportOverdue(execution, context.nowMs)) return { kind: 'report-overdue' };
-  const hasStoppedHandler =
-    task.definition.overlap === 'skip' && view.running.findBlockingHandler(task, null) !== undefined;
-  const decided = decidePolicies(task, execution, toMisfireContext(due, context), hasStoppedHandler);
+  const decided = decidePolicies(task, execution, toMisfireContext(due, context), hasUnfinishedRun);
   return decided && { ...decided, kind: 'decide' };
 }
 
@@ -168,7 +164,10 @@ export const opensRun = ({ task, execution }: Pick<DueRun, 'task' | 'execution'>
 
 function applyPolicies(due: DueRun, view: AdmissionView, context: EvaluationContext): Admission {
   const { task, app } = due;
-  const decided = checkPolicies(due, view, context);
+  const hasUnfinishedRun =
+    task.definition.overlap === 'skip' &&
+    (listStartedOpenRuns(task).length > 0 || view.running.findBlockingHandler(task, null) !== undefined);
+  const decided = checkPolicies(due, context, hasUnfinishedRun);
   if (decided !== null) return decided;
   if (opensRun(due)) {
     const opened = decideClaim(task, context);

@@ -1,7 +1,9 @@
 import type { Projection } from '../../../store/state/projection.ts';
 import { destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
-import { jobsResumedAtMs, jobTypeResumedAtMs } from '../../../tasks/cluster/settings.ts';
+import { listPausesOfJob } from '../../../tasks/cluster/job-pauses.ts';
+import { jobsResumedAtMs } from '../../../tasks/cluster/settings.ts';
+import type { StateMeta } from '../../../tasks/entities.ts';
 import { type Execution, readySinceMs } from '../../../tasks/execution.ts';
 import { MISFIRE_AFTER_MS } from '../../../tasks/limits.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
@@ -79,7 +81,7 @@ export class Claimer {
   decide(queued: QueuedRun, given: EvaluationContext): void {
     const found = this.#describe(queued, this.#options.projection.entities.task(queued.position.taskId), given);
     if (found === null) return;
-    const outageContext = toRunContext(found, given);
+    const outageContext = toRunContext(found, given, this.#parts.meta());
     const { task, execution } = found;
     if (execution === undefined) {
       const mustWait =
@@ -105,7 +107,7 @@ export class Claimer {
     const { router, pending } = this.#parts;
     const due = this.#describe({ position, key: router.initialKey(task.definition, null) }, task, given);
     if (due !== null) {
-      const context = toRunContext(due, given);
+      const context = toRunContext(due, given, this.#parts.meta());
       const admission = admit(due, this.#view, context);
       if (admission.kind !== 'wait' && admission.kind !== 'wait-at-gate' && admission.kind !== 'park')
         this.#execute(due, admission, context);
@@ -143,8 +145,7 @@ export class Claimer {
         : holds.holdOf(app, router.jobTypeOf(definition), context.nowMs);
     const task = restrictToCurrentSchedule(stored);
     const resumedAtMs = jobsResumedAtMs(meta, destination.job?.app ?? app);
-    const heldUntilMs = jobTypeResumedAtMs(meta, destination.job?.app ?? app, router.jobTypeOf(definition));
-    const facts = { task, execution, app, isOnSchedule: false, resumedAtMs, heldUntilMs };
+    const facts = { task, execution, app, isOnSchedule: false, resumedAtMs };
     const queued = { position: withGroup(position, definition), key, ...facts };
     // The released run meets the target, so only a pause holds its due time back.
     if (opensRun(queued))
@@ -373,8 +374,12 @@ export class Claimer {
 }
 
 /** Adds what has held the run back: a pause of its job type, or the outage of its target. */
-function toRunContext({ breaker, heldUntilMs }: DueRun, given: EvaluationContext): EvaluationContext {
-  const context = heldUntilMs === 0 ? given : { ...given, heldUntilMs };
+function toRunContext({ task, app, breaker }: DueRun, given: EvaluationContext, meta: StateMeta): EvaluationContext {
+  let context = given;
+  if (meta.jobPausePeriods !== undefined && isInherited(task.definition.schedule)) {
+    const { job } = destinationOf(task.definition);
+    context = { ...given, jobPauses: listPausesOfJob(meta.jobPausePeriods, job?.app ?? app, job?.name ?? null) };
+  }
   return breaker === null ? context : { ...context, waitedSinceMs: context.nowMs, awaySinceMs: breaker.sinceMs };
 }
 

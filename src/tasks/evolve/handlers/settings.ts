@@ -1,4 +1,5 @@
 import { setToken } from '../../access/tokens.ts';
+import { recordJobPause } from '../../cluster/job-pauses.ts';
 import { listJobPauses } from '../../cluster/settings.ts';
 import type { StateMeta } from '../../entities.ts';
 import { FEATURE_LEVELS } from '../../log/entry-version.ts';
@@ -34,9 +35,10 @@ export const settingHandlers = {
     setToken(meta, name, { ...granted, createdBy: by, createdAtMs: atMs }),
   ),
   TokenRevoked: onMeta((meta, { name }) => setToken(meta, name, null)),
-  JobPausesSet: onMeta((meta, { receiver, jobs }, { atMs, version }) =>
-    setJobPauses(meta, receiver, jobs, atMs, version),
-  ),
+  JobPausesSet: onMeta((meta, { receiver, jobs }, { atMs, version }) => {
+    const recorded = version < FEATURE_LEVELS.jobPausePeriods ? meta : recordPausePeriods(meta, receiver, jobs, atMs);
+    return setJobPauses(recorded, receiver, jobs, atMs);
+  }),
   SchedulingPaused: onMeta((meta) => ({ ...meta, schedulingPaused: true })),
   SchedulingResumed: onMeta(({ schedulingPaused: _, ...rest }) => rest),
   NodeDrained: onMeta((meta, { nodeId }) => setDrained(meta, nodeId, true)),
@@ -100,19 +102,24 @@ function setDrained({ drained = [], ...rest }: StateMeta, nodeId: string, isDrai
 
 const RESUMED_NAMES_MAX = 256;
 
-function setJobPauses(
+function setJobPauses(meta: StateMeta, receiver: string, jobs: readonly (string | null)[], atMs: number): StateMeta {
+  const changed = setEntry(meta, 'pausedJobs', receiver, jobs.length === 0 ? null : jobs);
+  if (jobs.length >= listJobPauses(meta, receiver).length) return changed;
+  const others = (meta.resumedJobs ?? []).filter(([name]) => name !== receiver);
+  return { ...changed, resumedJobs: [...others, [receiver, atMs] as const].slice(-RESUMED_NAMES_MAX) };
+}
+
+function recordPausePeriods(
   meta: StateMeta,
   receiver: string,
   jobs: readonly (string | null)[],
   atMs: number,
-  version: number,
 ): StateMeta {
-  const changed = setEntry(meta, 'pausedJobs', receiver, jobs.length === 0 ? null : jobs);
   const before = listJobPauses(meta, receiver);
-  if (jobs.length >= before.length) return changed;
-  const resumed = before.filter((job) => !jobs.includes(job));
-  const record =
-    version < FEATURE_LEVELS.resumedJobTypes ? ([receiver, atMs] as const) : ([receiver, atMs, resumed] as const);
-  const others = (meta.resumedJobs ?? []).filter(([name]) => name !== receiver);
-  return { ...changed, resumedJobs: [...others, record].slice(-RESUMED_NAMES_MAX) };
+  let periods = meta.jobPausePeriods ?? [];
+  for (const job of jobs)
+    if (!before.includes(job)) periods = recordJobPause(periods, { receiver, job }, 'paused', atMs);
+  for (const job of before)
+    if (!jobs.includes(job)) periods = recordJobPause(periods, { receiver, job }, 'resumed', atMs);
+  return periods.length === 0 ? meta : { ...meta, jobPausePeriods: periods };
 }
