@@ -31,7 +31,7 @@ export function applyOverlap(
 ): OverlapVerdict {
   const { taskId, definition } = task;
   const { overlap, misfire } = definition;
-  const superseded = others.unclaimed.filter((earlier) => isSuperseded(task, earlier, checked.run, context));
+  const superseded = listSuperseded(task, checked.run, others.unclaimed, context);
   const started = listStartedOpenRuns(task).filter((open) => !superseded.some(({ run }) => run === open));
   if (overlap === 'allow') {
     const isRepeated = others.later.some(({ upstream }) => hasSameRuns(upstream, checked.upstream));
@@ -56,16 +56,30 @@ const hasSameRuns = (one: readonly UpstreamRun[], other: readonly UpstreamRun[])
   one.every(({ executionId }, at) => executionId !== undefined && executionId === other[at]?.executionId);
 
 /** A run that waits for a slot gives way to a later one, as an unclaimed due time does (`findOldestSendableMs`). */
-function isSuperseded(task: Task, earlier: Execution, later: Execution, { nowMs, planner }: ClaimContext): boolean {
-  const { overlap, misfire, schedule } = task.definition;
-  if (earlier.scheduledAtMs >= later.scheduledAtMs) return false;
-  if (overlap !== 'allow') return true;
-  const sinceMs = Math.max(readySinceMs(earlier), earlier.createdAtMs);
-  // An upstream task that catches up has selected its times (U7). Those are released later after their due times than the
-  // next ones are, whereas a slow upstream task delays all runs alike.
-  const periodMs = (planner.nextFireMs(schedule, earlier.scheduledAtMs) ?? Infinity) - earlier.scheduledAtMs;
-  const isCatchUp = sinceMs - earlier.scheduledAtMs > nowMs - later.scheduledAtMs + periodMs / 2;
-  return misfire !== 'all' && !isCatchUp && sinceMs < findOldestSendableMs(task, { nowMs, waitedSinceMs: 0 });
+function listSuperseded(
+  task: Task,
+  later: Execution,
+  unclaimed: readonly Execution[],
+  context: ClaimContext,
+): readonly Execution[] {
+  const { overlap, misfire } = task.definition;
+  const earlier = unclaimed.filter(({ scheduledAtMs }) => scheduledAtMs < later.scheduledAtMs);
+  if (overlap !== 'allow') return earlier;
+  if (misfire === 'all' || earlier.some((run) => isCatchUp(task, run, later, context))) return [];
+  const oldestSendableMs = findOldestSendableMs(task, { nowMs: context.nowMs, waitedSinceMs: 0 });
+  return earlier.filter((run) => waitingSinceMs(run) < oldestSendableMs);
+}
+
+const waitingSinceMs = (run: Execution): number => Math.max(readySinceMs(run), run.createdAtMs);
+
+/**
+ * Whether the upstream task has selected this run as part of a catch-up (U7). Such a run is released longer after its due
+ * time than the later runs are, whereas a slow upstream task delays all runs alike.
+ */
+function isCatchUp(task: Task, run: Execution, later: Execution, { nowMs, planner }: ClaimContext): boolean {
+  const { scheduledAtMs } = run;
+  const periodMs = (planner.nextFireMs(task.definition.schedule, scheduledAtMs) ?? Infinity) - scheduledAtMs;
+  return waitingSinceMs(run) - scheduledAtMs > nowMs - later.scheduledAtMs + periodMs / 2;
 }
 
 function skipUnclaimedRun(task: Task, execution: Execution, context: ClaimContext): Effect {
