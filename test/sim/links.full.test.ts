@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
-import { assertLinksHold } from './nodes/links/assert-links-hold.ts';
+import { assertLinksHold, assertLinksMeet } from './nodes/links/assert-links-hold.ts';
 
 for (const seed of seedsOfSuite(3, 8))
   randomizedTest(`U1 to U8: linked tasks under edits, failures and crashes, seed ${seed}`, async () => {
@@ -10,4 +10,12 @@ for (const seed of seedsOfSuite(3, 8))
 
 test('U1: a task that switches to `@after` with the same times keeps its overdue due times', async () => {
   await assertLinksHold(1005);
+});
+
+test('U1 to U8: over hours of outages, blocked tasks alert unless their blocker does', async () => {
+  await assertLinksMeet(9, ['blockedAlerts', 'silentBlocks']);
+});
+
+test('U4 and U7: overdue times are skipped after a job pause, as a span, and by a later release', async () => {
+  await assertLinksMeet(263, ['skipsAfterJobPause', 'skippedSpans', 'supersededSkips']);
 });

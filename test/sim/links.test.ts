@@ -3,11 +3,21 @@ import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ROOT } from '../support/project-files.ts';
-import { assertLinksHold } from './nodes/links/assert-links-hold.ts';
+import { assertLinksHold, assertLinksMeet } from './nodes/links/assert-links-hold.ts';
 
-test('U1 to U8: over hours of outages, blocked tasks alert unless their blocker does', async () => {
-  const { blockedAlerts = 0, silentBlocks = 0 } = await assertLinksHold(9);
-  assert.ok(blockedAlerts > 0 && silentBlocks > 0);
+test('U1 to U8: over a week, linked tasks meet calendars, days off, moves to workdays and jitter', async () => {
+  await assertLinksMeet(684, [
+    'changedByCalendar',
+    'postponedByDaysOff',
+    'movedMatches',
+    'broughtForwardMatches',
+    'jitteredReleases',
+    'missedStartDeadlines',
+  ]);
+});
+
+test('U1 to U8: linked tasks reach ends_at and max_runs, give up while their job is paused, and alert', async () => {
+  await assertLinksMeet(794, ['endedByEndsAt', 'endedByMaxRuns', 'expiredInJobPause', 'blockedAlerts', 'silentBlocks']);
 });
 
 test('U7: a PUT that races with a change of the upstream schedule keeps the new one', async () => {

@@ -78,6 +78,7 @@ export type SimulationRule =
   | 'Links Have No Cycle'
   | 'Inherited Schedule Is Equal'
   | 'No Chain Stops Silently'
+  | 'Linked Task Keeps Its Policies'
   | 'Audit As Told'
   | 'Nothing Left At Rest'
   | 'Ready Means Useful'

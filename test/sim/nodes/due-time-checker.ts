@@ -1,9 +1,12 @@
 import { isDeepStrictEqual } from 'node:util';
-import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
+import { createCalendarPlanner, schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
+import type { Calendars } from '../../../src/schedule/types.ts';
 import type {
   ClockCorrection,
+  DueTimesSkipped,
   ExecutionClaimed,
   ExecutionOpened,
+  OccurrencePlan,
   TaskEvent,
   TaskReplanned,
   TaskUpdated,
@@ -42,6 +45,17 @@ interface TrackedTask {
    * that was queued during a clock correction.
    */
   exempt: readonly ExemptSpan[];
+  /** The due time of the newest scheduled run, or the end of the due times that were skipped with it. */
+  lastDueMs: number;
+  /** The runs that count towards `max_runs`. */
+  countedRuns: number;
+  /**
+   * What the last change has left of the occurrences of a task with jitter or days off. It is taken as given, because
+   * `--edits` checks it.
+   */
+  plan?: OccurrencePlan;
+  /** The nominal times of the pending runs that changes have dropped. */
+  readonly droppedMs: Set<number>;
   state: 'scheduled' | 'paused' | 'cancelled';
   pausedAtMs: number;
 }
@@ -92,6 +106,8 @@ export class DueTimeChecker {
   /** The permanently failed runs, which may be retried manually. */
   readonly #failed = new Map<string, Pick<OpenExecution, 'executionId' | 'attempt'>>();
   readonly #exemptions: ExemptionCounter;
+  #calendars: Calendars = {};
+  readonly #planner = createCalendarPlanner(schedulePlanner, () => this.#calendars);
 
   constructor(exemptions: ExemptionCounter) {
     this.#exemptions = exemptions;
@@ -118,9 +134,15 @@ export class DueTimeChecker {
           skippedByPolicy: new Set(),
           sentEarly: [],
           exempt: [],
+          lastDueMs: 0,
+          countedRuns: event.scheduledRuns ?? 0,
+          droppedMs: new Set(),
           state: 'scheduled',
           pausedAtMs: 0,
         });
+        return;
+      case 'CalendarSet':
+        this.#calendars = { ...this.#calendars, [event.name]: event.days };
         return;
       case 'TaskUpdated':
         this.#onUpdated(event, atMs, logTimeMs);
@@ -143,14 +165,17 @@ export class DueTimeChecker {
       case 'DueTimesSkipped': {
         const task = this.#task(event.taskId);
         const firstId = formatScheduledExecutionId(event.taskId, event.fromMs);
+        if (event.dropped !== undefined) {
+          task.droppedMs.add(event.occurrences?.[0]?.fromMs ?? 0);
+          return;
+        }
         // A user skips a run that is already preclaimed, or a policy skips one that was released. The run is withdrawn
         // together with this event.
         if ([...this.#open.values()].some(({ executionId }) => executionId === firstId)) {
           if (by === 'schedule') task.skippedByPolicy.add(event.fromMs);
           else this.#skipped.add(firstId);
-          // A waiting run can be skipped together with the due times after it.
-          if (event.throughMs === event.fromMs) return;
-          task.nextAtMs = event.fromMs;
+          if (by === 'schedule' && event.nextAtMs !== undefined) this.#onOpenRunSkipped(event, event.nextAtMs);
+          return;
         }
         const { changed, nextAtMs } = task;
         if (changed?.atMs === atMs && changed.nextAtMs === event.fromMs && event.throughMs !== nextAtMs) return;
@@ -253,6 +278,7 @@ export class DueTimeChecker {
         }
         return;
       case 'ExecutionsWithdrawn':
+        if (event.isSkipped) this.#uncountRuns(event.taskId, event.runs.length);
         for (const run of event.runs) {
           if (event.isStopped) this.#stopped.add(keyOf({ taskId: event.taskId, run }));
           const execution = this.#open.get(keyOf({ taskId: event.taskId, run }));
@@ -280,7 +306,38 @@ export class DueTimeChecker {
     }
   }
 
-  #onUpdated({ taskId, definition, nextAtMs, changed }: TaskUpdated, atMs: number, logTimeMs: number): void {
+  /**
+   * The skip of an open run moves the next due time in two cases: it includes the overdue times after the run, or the
+   * task was at its `max_runs`, to which a skipped run does not count.
+   */
+  #onOpenRunSkipped({ taskId, throughMs }: DueTimesSkipped, nextAtMs: number | null): void {
+    const task = this.#task(taskId);
+    // A change of a task at its `max_runs` has planned no due time, so it has dropped none either.
+    if (task.nextAtMs === null) delete task.changed;
+    const expectedMs = this.#next(taskId, Math.max(throughMs, task.lastDueMs), nextAtMs);
+    assertRule(
+      nextAtMs === expectedMs,
+      'No Due Time Lost',
+      () => `task ${taskId} advances to ${nextAtMs} after the skip of a run, and ${expectedMs} follows`,
+    );
+    Object.assign(task, { nextAtMs, lastDueMs: Math.max(throughMs, task.lastDueMs) });
+  }
+
+  #uncountRuns(taskId: TaskId, count: number): void {
+    const task = this.#task(taskId);
+    task.countedRuns = Math.max(0, task.countedRuns - count);
+  }
+
+  #adoptPlan(task: TrackedTask, plan: OccurrencePlan | undefined): void {
+    if (plan === undefined) return;
+    const { schedule } = task.definition;
+    const hasCalendars = schedule.kind !== 'once' && schedule.within?.except?.calendars !== undefined;
+    if (plan.consumed !== undefined || hasCalendars) task.plan = plan;
+    else delete task.plan;
+    for (const nominalMs of plan.restored ?? []) task.droppedMs.delete(nominalMs);
+  }
+
+  #onUpdated({ taskId, definition, nextAtMs, changed, plan }: TaskUpdated, atMs: number, logTimeMs: number): void {
     const task = this.#task(taskId);
     const { schedule } = task.definition;
     // A switch to or from `@after` changes the text, and need not change the times.
@@ -296,11 +353,18 @@ export class DueTimeChecker {
     // The task completed while it was paused.
     const isCompleted = task.nextAtMs === null && ![...this.#open.values()].some((one) => one.taskId === taskId);
     Object.assign(task, { definition, nextAtMs, ...(isCompleted ? { state: 'scheduled' } : {}) });
+    this.#adoptPlan(task, plan);
   }
 
   /** After a clock correction, exactly the due times that have not started are due again. */
-  #onReplanned({ taskId, nextAtMs, setRight }: TaskReplanned, atMs: number): void {
+  #onReplanned({ taskId, nextAtMs, setRight, plan }: TaskReplanned, atMs: number): void {
     const task = this.#task(taskId);
+    // A calendar has changed.
+    if (plan !== undefined) {
+      Object.assign(task, { nextAtMs, skippedThroughMs: null });
+      this.#adoptPlan(task, plan);
+      return;
+    }
     if (setRight === undefined) {
       // The clock was behind when the task was updated. Only past due times may be omitted.
       const upcomingMs = this.#next(taskId, atMs) ?? Number.POSITIVE_INFINITY;
@@ -399,8 +463,9 @@ export class DueTimeChecker {
 
   /** The first due time after `afterMs` for which no request was sent. */
   #nextUnsent(taskId: TaskId, afterMs: number): number | null {
-    const { definition, skippedByPolicy, changed } = this.#task(taskId);
-    let nextMs = schedulePlanner.nextFireMs(
+    const { definition, skippedByPolicy, changed, plan, droppedMs } = this.#task(taskId);
+    const { consumed: { throughMs = 0, ahead = [] } = {}, carried = [] } = plan ?? {};
+    let nextMs = this.#planner.nextFireMs(
       definition.schedule,
       Math.max(afterMs, changed?.isRecorded === true ? changed.logTimeMs : 0),
     );
@@ -408,8 +473,15 @@ export class DueTimeChecker {
       const id = formatScheduledExecutionId(taskId, dueAtMs);
       return skippedByPolicy.has(dueAtMs) || this.#started.has(id) || this.#skipped.has(id);
     };
-    while (nextMs !== null && isConsumed(nextMs)) nextMs = schedulePlanner.nextFireMs(definition.schedule, nextMs);
-    return nextMs;
+    const isPlannedElsewhere = (dueAtMs: number): boolean => {
+      const nominalMs = this.#planner.nominalMs(definition.schedule, dueAtMs);
+      const isCarried = carried.some((one) => one.nominalMs === nominalMs);
+      return isCarried || nominalMs <= throughMs || ahead.includes(nominalMs) || droppedMs.has(nominalMs);
+    };
+    while (nextMs !== null && (isConsumed(nextMs) || isPlannedElsewhere(nextMs)))
+      nextMs = this.#planner.nextFireMs(definition.schedule, nextMs);
+    const carriedMs = carried.find(({ dueAtMs }) => dueAtMs > afterMs)?.dueAtMs;
+    return carriedMs === undefined ? nextMs : Math.min(carriedMs, nextMs ?? carriedMs);
   }
 
   #onClaimed(event: ExecutionClaimed | ExecutionOpened, atMs: number, latestMs: number): void {
@@ -435,13 +507,17 @@ export class DueTimeChecker {
       'No Due Time Lost',
       () => `task ${taskId} fires for ${scheduledAtMs}, and ${expectedMs} was its next`,
     );
-    const expectedNextMs = this.#next(taskId, scheduledAtMs, nextAtMs);
+    const { maxRuns } = task.definition;
+    if (maxRuns !== undefined) task.countedRuns += 1;
+    const isLast = maxRuns !== undefined && task.countedRuns >= maxRuns;
+    const expectedNextMs = isLast ? null : this.#next(taskId, scheduledAtMs, nextAtMs);
     assertRule(
       nextAtMs === expectedNextMs,
       'No Due Time Lost',
       () => `task ${taskId} advances to ${nextAtMs} after ${scheduledAtMs}, and ${expectedNextMs} follows`,
     );
     task.nextAtMs = nextAtMs;
+    task.lastDueMs = scheduledAtMs;
     task.skippedThroughMs = null;
     this.#startExecution(
       taskId,

@@ -50,6 +50,8 @@ export class WaitChecker {
   readonly #open = new Map<string, readonly Period[]>();
   readonly #ratedLimits = new Set<string>();
   readonly #targets = new Map<TaskId, Set<string>>();
+  /** The app and the job type of each job with an endpoint, in the form of a worker's. */
+  readonly #endpointJobs = new Map<TaskId, readonly string[]>();
   readonly #windows = new Map<TaskId, Set<string>>();
   readonly #timeoutsInRow = new Map<string, number>();
   #hasClockStepped = false;
@@ -80,6 +82,15 @@ export class WaitChecker {
     if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') {
       const targets = this.#targets.get(event.taskId) ?? new Set();
       this.#targets.set(event.taskId, targets.add(destinationOf(event.definition).target));
+      const { kind, job } = destinationOf(event.definition);
+      if (kind === 'http' && job !== null) {
+        const app = `xcron://${job.app}`;
+        this.#endpointJobs.set(event.taskId, [
+          ...(this.#endpointJobs.get(event.taskId) ?? []),
+          app,
+          `${app}/${job.name}`,
+        ]);
+      }
       if (mayWaitForWindow(event.definition)) {
         const windows = this.#windows.get(event.taskId) ?? new Set();
         this.#windows.set(event.taskId, windows.add(formatWindowFact(event.definition)));
@@ -120,7 +131,7 @@ export class WaitChecker {
     assertRule(totalWaitMs(waits) <= atMs - fromMs || isExcused(), 'True Waits', describe);
     const heldMs = (...facts: string[]): number => this.#heldMs(facts, fromMs, atMs);
     const url = this.#state.task(taskId)?.definition.callback.url;
-    const pausable = [taskId, ...(this.#targets.get(taskId) ?? []), url];
+    const pausable = [taskId, ...(this.#targets.get(taskId) ?? []), ...(this.#endpointJobs.get(taskId) ?? []), url];
     const windows = atMs - scheduledAtMs >= WINDOW_LATENESS_MS ? (this.#windows.get(taskId) ?? []) : [];
     for (const [reason, ms, name = ''] of waits) {
       const isOwnTarget = this.#targets.get(taskId)?.has(name) === true;

@@ -3,12 +3,14 @@ import type { TaskId } from '../../../../src/tasks/task.ts';
 import { assertRule } from '../../checks/rule.ts';
 import type { NodeWorld } from '../node-world.ts';
 import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
-import { findStanding, isBad } from './matching.ts';
+import { findGraceMs, findStanding, isBad } from './matching.ts';
 import { CONCURRENT_MS, formatTask, formatTime, listGatedRuns, type ModelTask, type TaskModel } from './task-model.ts';
 
 const HOUR_MS = 3_600_000;
 /** The alert of a stalled run has a margin beyond the hour. */
 const ALERT_DELAY_MS_MAX = 60_000;
+/** An alert may have to wait for the claim of a lost node to expire. */
+const DELIVERY_MS_MAX = 19_000;
 
 interface Block {
   /** No leader can have counted the hour from an earlier time. */
@@ -66,7 +68,7 @@ export class AlertChecker implements InvariantChecker {
   #onChecked(task: ModelTask, { run, upstream }: UpstreamChecked, atMs: number): void {
     if (task.runs.get(run)?.trigger !== 'schedule') return;
     if (upstream.every(({ state }) => state === 'succeeded')) this.#blocks.delete(task);
-    else if (upstream.some((one) => isBad(one) || one.isPaused)) this.#markBlocked(task, atMs);
+    else if (upstream.some((one) => isBad(one) || one.isPaused || one.isBlocked)) this.#markBlocked(task, atMs);
   }
 
   #markBlocked(task: ModelTask, atMs: number): Block {
@@ -107,13 +109,19 @@ export class AlertChecker implements InvariantChecker {
   }
 
   listObligations(): readonly Obligation[] {
-    const unsent = [...this.#undelivered.values()].map((task) => `the alert of ${formatTask(task)} is not delivered`);
-    const owed = this.#model.live.flatMap((task) => this.#findOwedAlert(task) ?? []);
-    return [...unsent, ...owed].map((text) => ({
-      rule: 'No Chain Stops Silently',
-      text,
-      needsTarget: unsent.includes(text),
-    }));
+    const rule = 'No Chain Stops Silently';
+    const unsent = [...this.#undelivered.values()].map(
+      (task): Obligation => ({
+        rule,
+        text: `the alert of ${formatTask(task)} is not delivered`,
+        extraMs: DELIVERY_MS_MAX,
+      }),
+    );
+    const owed = this.#model.live.flatMap((task): readonly Obligation[] => {
+      const text = this.#findOwedAlert(task);
+      return text === null ? [] : [{ rule, text, extraMs: findGraceMs(this.#model, task, this.#world.nowMs) }];
+    });
+    return [...unsent, ...owed];
   }
 
   #findOwedAlert(task: ModelTask): string | null {

@@ -18,8 +18,8 @@ export interface Obligation {
   readonly rule: SimulationRule;
   /** Identifies the obligation, so it must not change with time. */
   readonly text: string;
-  /** Only a request to a target meets it, which can take longer than a decision. */
-  readonly needsTarget?: boolean;
+  /** How much longer than a decision it may take. */
+  readonly extraMs?: number;
 }
 
 export interface InvariantChecker {

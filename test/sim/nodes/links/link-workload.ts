@@ -1,11 +1,12 @@
-import { schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
 import type { Random } from '../../../../src/sim/random.ts';
 import type { Command, PutTask, TaskChanges } from '../../../../src/tasks/decide/command.ts';
 import { findLastReplanMs, scanBackfillDueTimes } from '../../../../src/tasks/occurrences/backfill.ts';
 import type { NodeWorld } from '../node-world.ts';
 import { buildCreateTask } from '../random-actor.ts';
 import type { ResponseKind } from '../simulated-target.ts';
+import type { FeatureWorkload } from './feature-workload.ts';
 import { inheritsSchedule, isOpen, listRuns, type ModelTask, type TaskModel } from './task-model.ts';
+import type { Tempo } from './tempos.ts';
 
 /** Simulates users who link tasks, edit and repair them, and the targets of these tasks. */
 
@@ -28,24 +29,28 @@ const ACTIONS = [
   ...['reschedule', 'reschedule', 'race', 'policies', 'pause', 'resume', 'resume'],
   ...['run', 'run', 'retry', 'retry', 'retry all', 'stop', 'skip', 'backfill', 'target', 'target'],
 ] as const;
-type Action = (typeof ACTIONS)[number];
+const FEATURE_ACTIONS = ['restrict', 'restrict', 'limit', 'limit'] as const;
+type Action = (typeof ACTIONS | typeof FEATURE_ACTIONS)[number];
 
 export class LinkWorkload {
   readonly counts = { commands: 0, refusals: 0, refusedCycles: 0 };
   readonly #world: NodeWorld;
   readonly #model: TaskModel;
   readonly #random: Random;
-  readonly #schedules: readonly string[];
+  readonly #tempo: Tempo;
+  readonly #features: FeatureWorkload | null;
   /** Each run has only some of the actions, so that the rarer ones are not always hidden by the others. */
   readonly #actions: readonly Action[];
   readonly #behaviours = new Map<string, ResponseKind | null>();
 
-  constructor(world: NodeWorld, model: TaskModel, random: Random, schedules: readonly string[]) {
+  constructor(world: NodeWorld, model: TaskModel, random: Random, tempo: Tempo, features: FeatureWorkload | null) {
     this.#world = world;
     this.#model = model;
     this.#random = random;
-    this.#schedules = schedules;
-    this.#actions = ACTIONS.filter((action) => action === 'resume' || random.chance(0.5));
+    this.#tempo = tempo;
+    this.#features = features;
+    const actions = features === null ? ACTIONS : [...ACTIONS, ...FEATURE_ACTIONS];
+    this.#actions = actions.filter((action) => action === 'resume' || random.chance(0.5));
     world.target.responseKindOf = (url) => (this.#behaviours.has(url) ? (this.#behaviours.get(url) ?? null) : 'good');
   }
 
@@ -92,7 +97,7 @@ export class LinkWorkload {
       case 'put':
         return [this.#buildPut(random.pick(KEYS), random.chance(0.7))];
       case 'link':
-        return [update(task, { after: this.#drawAfter(), ...(random.chance(0.5) && { schedule: '@after' }) })];
+        return [update(task, { after: this.#drawAfter(), ...(random.chance(0.5) && this.#inheritSchedule()) })];
       case 'unlink':
         return [update(task, { after: null, ...(inheritsSchedule(task) && { schedule: this.#drawSchedule() }) })];
       case 'cycle':
@@ -105,11 +110,17 @@ export class LinkWorkload {
         return [update(this.#findRoot(task), { schedule: this.#drawSchedule() })];
       case 'race': {
         const put = this.#buildPut(key, false);
-        const inheriting = { ...put, draft: { ...put.draft, after, schedule: '@after' } };
+        const inheriting = { ...put, draft: { ...put.draft, after, ...this.#inheritSchedule(), key } };
         return after.length === 0 ? [] : [update(this.#findRoot(task), { schedule: this.#drawSchedule() }), inheriting];
       }
       case 'policies':
         return [update(task, { overlap: random.pick(OVERLAPS), misfire: random.pick(MISFIRES) })];
+      case 'restrict': {
+        const root = this.#findRoot(task);
+        return [update(root, this.#features?.drawRestrictions(root.definition.schedule.format) ?? {})];
+      }
+      case 'limit':
+        return [update(task, this.#features?.drawPolicies() ?? {})];
       case 'pause':
         return [{ type: 'PauseTask', ...target }];
       case 'resume': {
@@ -148,8 +159,12 @@ export class LinkWorkload {
     return source === undefined ? task : this.#findRoot(source);
   }
 
+  #inheritSchedule(): TaskChanges {
+    return { schedule: '@after', ...this.#features?.drawRestrictions('@after') };
+  }
+
   #drawSchedule(): string {
-    return this.#random.pick(this.#schedules);
+    return this.#random.pick(this.#tempo.schedules);
   }
 
   /** The keys may be missing or form a cycle, and the leader must then refuse them. */
@@ -162,15 +177,24 @@ export class LinkWorkload {
   #buildPut(key: string, isLinked: boolean): PutTask {
     const random = this.#random;
     const alertUrl = random.pick(ALERT_URLS);
-    const { draft } = buildCreateTask(key, isLinked && random.chance(0.65) ? '@after' : this.#drawSchedule(), {
-      callback: { url: `http://target-${key}.test/`, method: 'POST', headers: {}, body: '0' },
-      retry: { attempts: random.pick([1, 2]), backoffMs: 300, backoffMaxMs: 1_000 },
-      misfire: random.pick(MISFIRES),
-      overlap: random.pick(OVERLAPS),
-      ...(isLinked && { after: this.#drawAfter() }),
-      ...(alertUrl !== null && { onFailure: { url: alertUrl } }),
-    });
-    return { type: 'PutTask', draft: { ...draft, key }, version: null };
+    const { draft } = buildCreateTask(
+      key,
+      isLinked && random.chance(this.#tempo.inheritingShare) ? '@after' : this.#drawSchedule(),
+      {
+        callback: { url: `http://target-${key}.test/`, method: 'POST', headers: {}, body: '0' },
+        retry: { attempts: random.pick([1, 2]), backoffMs: 300, backoffMaxMs: 1_000 },
+        misfire: random.pick(MISFIRES),
+        overlap: random.pick(OVERLAPS),
+        ...(isLinked && { after: this.#drawAfter() }),
+        ...(alertUrl !== null && { onFailure: { url: alertUrl } }),
+      },
+    );
+    const features = {
+      ...this.#features?.drawRestrictions(draft.schedule),
+      ...this.#features?.drawPolicies(),
+      ...this.#features?.drawJob(key, draft.callback),
+    };
+    return { type: 'PutTask', draft: { ...draft, ...features, key }, version: null };
   }
 
   #buildBackfill({ taskId, runs }: ModelTask): readonly Command[] {
@@ -179,7 +203,7 @@ export class LinkWorkload {
     if (task === undefined) return [];
     const newest = [...runs.keys()].reverse().flatMap((run) => committed.execution(taskId, run) ?? []);
     const fromMs = newest[BACKFILL_RUNS_MAX]?.scheduledAtMs ?? task.createdAtMs;
-    const context = { nowMs, planner: schedulePlanner, limit: BACKFILL_RUNS_MAX };
+    const context = { nowMs, planner: this.#model.planner, limit: BACKFILL_RUNS_MAX };
     const { spans, count } = scanBackfillDueTimes(task, newest, { fromMs, toMs: nowMs, again: true }, context);
     const scanned = { spans, replannedAtMs: findLastReplanMs(task), scannedVersion: task.version };
     return count === 0

@@ -1,30 +1,53 @@
 import type { DueTimesSkipped, TaskEvent, UpstreamChecked } from '../../../../src/tasks/evolve/event.ts';
+import { readLedger } from '../../../../src/tasks/ledger/ledger.ts';
 import { assertRule } from '../../checks/rule.ts';
 import type { NodeWorld } from '../node-world.ts';
 import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
-import { hasMatchingSuccess, listStandings, type Standing, type Wait } from './matching.ts';
+import { findGraceMs, hasMatchingSuccess, listStandings, MISSING_KEY_GRACE_MS, mayBeBlocked } from './matching.ts';
+import { movedMsOf, nextDueMs, nextOccurrence } from './schedule-times.ts';
 import {
   CONCURRENT_MS,
   formatRun,
+  inheritsSchedule,
   isOpen,
+  LATE_MS,
   listGatedRuns,
   listRuns,
+  listScheduledRuns,
   type ModelRun,
   type ModelTask,
+  QUEUED_LATE_MS,
   type TaskModel,
 } from './task-model.ts';
 
-const NOT_BLOCKING: readonly Standing[] = ['succeeded', 'in_progress', 'held'];
+interface Wait {
+  readonly task: ModelTask;
+  readonly run: ModelRun;
+}
 
 /** Checks when a waiting run starts, and when it ends without a start (U2 to U5). */
 export class ReleaseChecker implements InvariantChecker {
-  readonly counts = { opened: 0, released: 0, forced: 0, blockedSkips: 0, overlapSkips: 0, missingFailures: 0 };
+  readonly counts = {
+    opened: 0,
+    released: 0,
+    forced: 0,
+    blockedSkips: 0,
+    overlapSkips: 0,
+    missingFailures: 0,
+    unknownOutcomes: 0,
+    supersededSkips: 0,
+    jitteredReleases: 0,
+    movedMatches: 0,
+    broughtForwardMatches: 0,
+  };
   readonly #world: NodeWorld;
   readonly #model: TaskModel;
   /** Until when an upstream task may have blocked each run. Infinity while it still may. */
   readonly #blockedUntilMs = new Map<ModelRun, number>();
   /** Likewise, until when each task had a run that had started. */
   readonly #busyUntilMs = new Map<ModelTask, number>();
+  /** The last time in which some key of each task had no scheduled or paused task. */
+  readonly #keyless = new Map<ModelTask, { readonly sinceMs: number; untilMs: number }>();
   /** The entry and the matching runs of each task's last release. */
   readonly #lastReleases = new Map<ModelTask, string>();
 
@@ -47,7 +70,8 @@ export class ReleaseChecker implements InvariantChecker {
     const run = 'run' in event && event.run !== undefined ? task.runs.get(event.run) : undefined;
     if (run === undefined) return;
     if (event.type === 'UpstreamChecked') this.#checkRecord({ task, run }, event, decision);
-    if (event.type === 'ExecutionFailed' && event.error === 'upstream_missing') this.counts.missingFailures += 1;
+    if (event.type === 'ExecutionFailed' && event.error === 'upstream_missing')
+      this.#checkMissing({ task, run }, decision);
     if (run.state !== 'gated') return;
     const isForced = event.type === 'ExecutionRevived' && decision.by.startsWith('retry-');
     if (isForced) this.counts.forced += 1;
@@ -85,7 +109,7 @@ export class ReleaseChecker implements InvariantChecker {
       );
     }
     if (!isReleased) return;
-    this.counts.released += 1;
+    this.#countRelease(wait, upstream);
     if (run.trigger !== 'schedule' || upstream.some(({ executionId }) => executionId === undefined)) return;
     const release = JSON.stringify([index, upstream.map(({ executionId }) => executionId)]);
     assertRule(
@@ -96,21 +120,98 @@ export class ReleaseChecker implements InvariantChecker {
     this.#lastReleases.set(task, release);
   }
 
-  #checkSkip(
-    task: ModelTask,
-    { fromMs, throughMs, reason }: DueTimesSkipped,
-    { atMs, by, events }: AppliedDecision,
-  ): void {
-    const run = listGatedRuns(task).find(({ trigger, dueAtMs }) => trigger === 'schedule' && dueAtMs === fromMs);
+  #countRelease({ task, run }: Wait, upstream: UpstreamChecked['upstream']): void {
+    this.counts.released += 1;
+    const movedMs = movedMsOf(run);
+    if (run.dueAtMs > movedMs) this.counts.jitteredReleases += 1;
+    if (run.trigger !== 'schedule' || inheritsSchedule(task)) return;
+    for (const { key, run: number = 0 } of upstream) {
+      const source = this.#model.holderOf(key);
+      const matched = source?.runs.get(number);
+      if (source === undefined || matched?.trigger !== 'schedule') continue;
+      const isNewestByNominalTime =
+        matched.nominalMs <= run.nominalMs &&
+        nextOccurrence(source.schedule, matched.nominalMs).nominalMs > run.nominalMs;
+      if (isNewestByNominalTime) continue;
+      if (movedMs !== run.nominalMs && matched.nominalMs <= movedMs) this.counts.movedMatches += 1;
+      else if (movedMsOf(matched) <= Math.max(movedMs, run.nominalMs) && matched.nominalMs > run.nominalMs)
+        this.counts.broughtForwardMatches += 1;
+    }
+  }
+
+  #checkMissing({ task, run }: Wait, { atMs }: AppliedDecision): void {
+    this.counts.missingFailures += 1;
+    if (run.recorded.some(({ key, state }) => state !== 'succeeded' && this.#hasOnlyCounts(key, run))) {
+      this.counts.unknownOutcomes += 1;
+      return;
+    }
+    const { sinceMs = atMs, untilMs = 0 } = this.#keyless.get(task) ?? {};
+    assertRule(
+      untilMs >= atMs - CONCURRENT_MS && atMs - sinceMs >= MISSING_KEY_GRACE_MS - CONCURRENT_MS,
+      'Skipped Only If Blocked',
+      () => `${formatRun(task, run)} fails, although no key has been missing for ${MISSING_KEY_GRACE_MS} ms`,
+    );
+  }
+
+  /** Whether the upstream ledger has only counted the successes around the run, so that its match may be unknown. */
+  #hasOnlyCounts(key: string, { nominalMs }: ModelRun): boolean {
+    const { committed } = this.#world;
+    const upstream = this.#model.holderOf(key) ?? this.#model.completedHolderOf(key);
+    const stored = upstream && committed.task(upstream.taskId);
+    if (upstream === undefined || stored === undefined) return false;
+    const { spans } = readLedger(stored, committed.ledgerPages(stored));
+    const counted = spans.filter(({ isApproximate, outcome }) => isApproximate && outcome === 'succeeded');
+    return counted.some(
+      ({ fromMs, throughMs }) => fromMs <= nominalMs && nominalMs < nextDueMs(upstream.schedule, throughMs),
+    );
+  }
+
+  /** A release skips the older released runs that have had no attempt. */
+  #checkSuperseded({ task, run }: Wait, { reason }: DueTimesSkipped, atMs: number): void {
+    this.counts.supersededSkips += 1;
+    const { overlap } = task.definition;
+    assertRule(
+      !run.hasAttempt &&
+        reason === (overlap === 'allow' ? 'no_room' : 'overlap') &&
+        isSupersedable({ task, run }, atMs + CONCURRENT_MS),
+      'Satisfied Is Released',
+      () => `${formatRun(task, run)} is skipped for ${reason} by the release of a later run`,
+    );
+  }
+
+  #checkNoneOutlasts(task: ModelTask, released: ModelRun | undefined, atMs: number): void {
+    if (released?.trigger !== 'schedule') return;
+    const older = listScheduledRuns(task).filter((run) => isUnstarted(run) && run.dueAtMs < released.dueAtMs);
+    // A run that was released later after its due time than this one belongs to a catch-up, which keeps all its runs.
+    const isCatchUp = ({ releasedAtMs = atMs, dueAtMs }: ModelRun): boolean =>
+      releasedAtMs - dueAtMs > atMs - released.dueAtMs + CONCURRENT_MS;
+    if (task.definition.overlap === 'allow' && older.some(isCatchUp)) return;
+    for (const run of older.filter(({ releasedAtMs = atMs }) => releasedAtMs < atMs - CONCURRENT_MS))
+      assertRule(
+        !isSupersedable({ task, run }, atMs - CONCURRENT_MS),
+        'Satisfied Is Released',
+        () => `${formatRun(task, run)} has not started, and outlasts the release of run ${released.run}`,
+      );
+  }
+
+  #checkSkip(task: ModelTask, event: DueTimesSkipped, { atMs, by, events }: AppliedDecision): void {
+    const { fromMs, reason } = event;
+    const run = listScheduledRuns(task).find((one) => isOpen(one) && one.dueAtMs === fromMs);
     const isEnded = events.some((one) => one.type === 'ExecutionsWithdrawn' && one.runs.includes(run?.run ?? 0));
     if (run === undefined || !isEnded) return;
+    if (run.state !== 'gated') {
+      if (events.some(isRelease)) this.#checkSuperseded({ task, run }, event, atMs);
+      return;
+    }
     const label = `${formatRun(task, run)} is skipped for ${reason} by ${by}`;
     const { overlap, misfire, after } = task.definition;
     if (reason === 'upstream') {
       this.counts.blockedSkips += 1;
-      const hasSkippedLater = [...task.skippedMs].some((dueAtMs) => run.dueAtMs < dueAtMs && dueAtMs <= atMs);
+      const hasSkippedLater = task.skipped.some(({ dueAtMs }) => run.dueAtMs < dueAtMs && dueAtMs <= atMs);
+      // The skip of a span names an overdue time, and so does one that frees a due time under `max_runs`.
+      const isOverdue = (event.nextAtMs ?? Number.POSITIVE_INFINITY) <= atMs;
       assertRule(
-        hasLaterRun({ task, run }) || hasSkippedLater || throughMs > fromMs,
+        hasLaterRun({ task, run }) || hasSkippedLater || isOverdue,
         'Skipped Only If Blocked',
         () => `${label} before its next due time`,
       );
@@ -127,15 +228,22 @@ export class ReleaseChecker implements InvariantChecker {
     } else assertRule(reason === 'changed' && after === undefined, 'Satisfied Is Released', () => label);
   }
 
-  afterDecision({ atMs }: AppliedDecision): void {
+  afterDecision({ atMs, events }: AppliedDecision): void {
     const { nowMs } = this.#world;
+    for (const event of events.filter(isRelease)) {
+      const task = this.#model.taskOf(event);
+      if (task !== undefined) this.#checkNoneOutlasts(task, task.runs.get(event.run), atMs);
+    }
     for (const task of this.#model.live) {
       trackUntil(this.#busyUntilMs, task, isBusy(task), nowMs);
       const { after } = task.definition;
-      for (const run of listGatedRuns(task)) {
+      this.#trackKeys(task, atMs);
+      for (const run of listGatedRuns(task).filter((one) =>
+        events.some((event) => this.#mayAffect(event, task, one)),
+      )) {
         assertRule(after !== undefined, 'Satisfied Is Released', () => `${formatRun(task, run)} waits without "after"`);
         const standings = listStandings(this.#model, { task, run }, nowMs);
-        trackUntil(this.#blockedUntilMs, run, !standings.every((one) => NOT_BLOCKING.includes(one)), nowMs);
+        trackUntil(this.#blockedUntilMs, run, mayBeBlocked(standings), nowMs);
       }
       const preclaimed = listRuns(task).find(
         (run) => isOpen(run) && !run.needsRelease && run.dueAtMs > atMs + CONCURRENT_MS,
@@ -145,9 +253,30 @@ export class ReleaseChecker implements InvariantChecker {
     }
   }
 
+  /** Whether the event may change what the upstream tasks mean for a waiting run. A catch-up has many of both. */
+  #mayAffect(event: TaskEvent, task: ModelTask, { run }: ModelRun): boolean {
+    const subject = this.#model.taskOf(event);
+    if (subject === undefined) return event.type === 'JobPausesSet' || event.type === 'CalendarSet';
+    if (event.type.startsWith('Task')) return true;
+    if (subject === task) return ('run' in event && event.run === run) || task.nextAtMs === null;
+    return task.definition.after?.includes(subject.definition.key ?? '') === true;
+  }
+
+  #trackKeys(task: ModelTask, atMs: number): void {
+    const isKeyless = task.definition.after?.some((key) => this.#model.holderOf(key) === undefined) === true;
+    const last = this.#keyless.get(task);
+    if (last !== undefined && last.untilMs >= atMs - CONCURRENT_MS)
+      last.untilMs = isKeyless ? Number.POSITIVE_INFINITY : Math.min(last.untilMs, atMs);
+    else if (isKeyless) this.#keyless.set(task, { sinceMs: atMs, untilMs: Number.POSITIVE_INFINITY });
+  }
+
   listObligations(): readonly Obligation[] {
     const tasks = this.#model.live.filter(({ state }) => state === 'scheduled');
-    return tasks.flatMap((task) => listGatedRuns(task).flatMap((run) => this.#findObligation({ task, run }) ?? []));
+    return tasks.flatMap((task) => {
+      const extraMs = findGraceMs(this.#model, task, this.#world.nowMs);
+      const obligations = listGatedRuns(task).flatMap((run) => this.#findObligation({ task, run }) ?? []);
+      return obligations.map((obligation) => ({ ...obligation, extraMs }));
+    });
   }
 
   #findObligation(wait: Wait): Obligation | null {
@@ -165,7 +294,22 @@ export class ReleaseChecker implements InvariantChecker {
   }
 }
 
-const isBusy = (task: ModelTask): boolean => listRuns(task).some((run) => isOpen(run) && run.state !== 'gated');
+const isRelease = (event: TaskEvent): event is UpstreamChecked =>
+  event.type === 'UpstreamChecked' && event.isReleased === true;
+
+/** A released run that has had no attempt. It does not count for `overlap`. */
+const isUnstarted = ({ trigger, state, hasAttempt, isRevived }: ModelRun): boolean =>
+  trigger === 'schedule' && state === 'queued' && !hasAttempt && !isRevived;
+
+/** Whether the release of a later run at `atMs` skips this one, if it has not started. */
+function isSupersedable({ task, run }: Wait, atMs: number): boolean {
+  const { overlap, misfire, limit } = task.definition;
+  const waitedMs = atMs - (run.readyAtMs ?? atMs);
+  return overlap !== 'allow' || (misfire !== 'all' && waitedMs > (limit === undefined ? QUEUED_LATE_MS : LATE_MS));
+}
+
+const isBusy = (task: ModelTask): boolean =>
+  listRuns(task).some((run) => isOpen(run) && run.state !== 'gated' && !isUnstarted(run));
 
 const hasLaterRun = ({ task, run }: Wait): boolean =>
   listRuns(task).some(({ trigger, dueAtMs }) => trigger === 'schedule' && dueAtMs > run.dueAtMs);

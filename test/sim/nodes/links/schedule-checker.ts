@@ -1,18 +1,21 @@
 import type { TaskEvent } from '../../../../src/tasks/evolve/event.ts';
 import { clipSpan, readLedger } from '../../../../src/tasks/ledger/ledger.ts';
+import type { TaskDefinition } from '../../../../src/tasks/task.ts';
 import { assertRule } from '../../checks/rule.ts';
 import type { NodeWorld } from '../node-world.ts';
 import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import { formatTimes, nextDueMs, restrictionsOf, toOccurrence } from './schedule-times.ts';
 import {
   CONCURRENT_MS,
   formatTask,
   formatTime,
-  formatTimes,
   inheritsSchedule,
   isOpen,
+  LATE_MS,
+  listNominalTimes,
   listRuns,
+  listScheduledRuns,
   type ModelTask,
-  nextDueMs,
   type TaskModel,
 } from './task-model.ts';
 
@@ -34,6 +37,10 @@ export class ScheduleChecker implements InvariantChecker {
   readonly #world: NodeWorld;
   readonly #model: TaskModel;
   readonly #inheritances = new Map<ModelTask, Inheritance>();
+  /** The skipped nominal times that `CatchUpChecker` has judged, and the long overdue ones that an edit has dropped. */
+  readonly #excusedMs = new Map<ModelTask, readonly number[]>();
+  /** The last decision that has changed what the task inherits, or has given it a due time again. */
+  readonly #relinks = new Map<ModelTask, AppliedDecision>();
   readonly #resumedAtMs = new Map<ModelTask, number>();
 
   constructor(world: NodeWorld, model: TaskModel) {
@@ -41,9 +48,11 @@ export class ScheduleChecker implements InvariantChecker {
     this.#model = model;
   }
 
-  beforeEvent(event: TaskEvent, { atMs, by }: AppliedDecision): void {
+  beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
+    const { atMs, by } = decision;
     const task = this.#model.taskOf(event);
     if (task === undefined) return;
+    if (relinks(task, event)) this.#relinks.set(task, decision);
     if (event.type === 'TaskResumed') this.#resumedAtMs.set(task, atMs);
     if (event.type === 'TaskUpdated' && inheritsSchedule(task) && event.definition.schedule.format === '@after') {
       const isChanged = formatTimes(event.definition.schedule) !== formatTimes(task.definition.schedule);
@@ -55,12 +64,10 @@ export class ScheduleChecker implements InvariantChecker {
         'One Run A Due Time',
         () => `${formatTask(task)} opens a second run for ${formatTime(event.scheduledAtMs)}`,
       );
-    if (event.type === 'DueTimesSkipped' && inheritsSchedule(task))
-      assertRule(
-        event.reason !== 'no_sender' && event.reason !== 'no_room',
-        'Inherited Schedule Is Equal',
-        () => `${formatTask(task)} applies its own misfire policy from ${formatTime(event.fromMs)}`,
-      );
+    if (event.type !== 'DueTimesSkipped') return;
+    const wasHeldUp = event.fromMs < atMs - LATE_MS || this.#model.isJobPaused(task);
+    if (event.reason !== 'changed' || wasHeldUp)
+      this.#excusedMs.set(task, [...(this.#excusedMs.get(task) ?? []), ...listNominalTimes(event.occurrences)]);
   }
 
   afterDecision(decision: AppliedDecision): void {
@@ -98,10 +105,12 @@ export class ScheduleChecker implements InvariantChecker {
   }
 
   /** A link that is concurrent with the decision is left to the monitor. */
-  #hasFallenBehind(task: ModelTask, { atMs }: AppliedDecision): boolean {
+  #hasFallenBehind(task: ModelTask, decision: AppliedDecision): boolean {
+    const { atMs } = decision;
     const { source, sinceMs = atMs } = this.#inheritances.get(task) ?? {};
     if (source === undefined || source !== this.#findSource(task)) return false;
-    return sinceMs < atMs - CONCURRENT_MS && !hasSameTimes(task, source);
+    const others = [task, source].flatMap((one) => this.#relinks.get(one) ?? []).filter((one) => one !== decision);
+    return Math.max(sinceMs, ...others.map((one) => one.atMs)) < atMs - CONCURRENT_MS && lags(task, source);
   }
 
   #describeLag(task: ModelTask): string {
@@ -112,29 +121,31 @@ export class ScheduleChecker implements InvariantChecker {
   listObligations(): readonly Obligation[] {
     return this.#model.live.flatMap((task): readonly Obligation[] => {
       const source = this.#findSource(task);
-      if (source !== undefined && !hasSameTimes(task, source))
+      if (source !== undefined && lags(task, source))
         return [{ rule: 'Inherited Schedule Is Equal', text: this.#describeLag(task) }];
       if (task.state !== 'scheduled' || task.definition.after === undefined) return [];
       return [...this.#listUnaccountedTimes(task), ...this.#listUnopenedTimes(task)];
     });
   }
 
-  /** Lists the past due times that have neither an open run nor an outcome in the ledger. */
+  /** Lists the consumed due times that have neither an open run nor an outcome in the ledger. */
   #listUnaccountedTimes(task: ModelTask): readonly Obligation[] {
     const { committed, nowMs } = this.#world;
     const stored = committed.task(task.taskId);
     const spans = stored === undefined ? [] : readLedger(stored, committed.ledgerPages(stored)).spans;
     const open = listRuns(task).filter((run) => run.trigger === 'schedule' && isOpen(run));
     const isAccounted = (atMs: number): boolean =>
-      open.some(({ dueAtMs }) => dueAtMs === atMs) ||
+      open.some(({ nominalMs }) => nominalMs === atMs) ||
       spans.some((span) =>
         span.isApproximate ? span.fromMs <= atMs && atMs <= span.throughMs : clipSpan(span, atMs, atMs + 1).length > 0,
       );
     const lostMs: number[] = [];
     for (const { schedule, fromMs, untilMs } of task.epochs) {
-      const endMs = Math.min(untilMs, nowMs) - CONCURRENT_MS;
-      for (let atMs = nextDueMs(schedule, fromMs + CONCURRENT_MS); atMs < endMs; atMs = nextDueMs(schedule, atMs))
-        if (!isAccounted(atMs)) lostMs.push(atMs);
+      // A new schedule has no due time that only its jitter puts in the future.
+      const startMs = Math.max(fromMs, task.reopenedAtMs) + (restrictionsOf(schedule).jitter?.ms ?? 0) + CONCURRENT_MS;
+      const endMs = Math.min(Math.min(untilMs, nowMs) - CONCURRENT_MS, findConsumedUntilMs(task));
+      for (let atMs = nextDueMs(schedule, startMs); atMs < endMs; atMs = nextDueMs(schedule, atMs))
+        if (!isAccounted(toOccurrence(schedule, atMs).nominalMs)) lostMs.push(atMs);
     }
     return lostMs.map((atMs) => ({
       rule: 'One Run A Due Time',
@@ -146,17 +157,39 @@ export class ScheduleChecker implements InvariantChecker {
   #listUnopenedTimes(task: ModelTask): readonly Obligation[] {
     const inheritance = this.#inheritances.get(task);
     if (inheritance === undefined) return [];
-    const sinceMs = Math.max(inheritance.sinceMs, this.#resumedAtMs.get(task) ?? 0) + CONCURRENT_MS;
-    const opened = new Set(listRuns(task).map(({ dueAtMs }) => dueAtMs));
+    const jitterMs = restrictionsOf(task.schedule).jitter?.ms ?? 0;
+    const changesMs = [inheritance.sinceMs + jitterMs, this.#resumedAtMs.get(task) ?? 0, task.reopenedAtMs];
+    const sinceMs = Math.max(...changesMs) + CONCURRENT_MS;
+    const accounted = new Set([
+      ...listRuns(task).map(({ nominalMs }) => nominalMs),
+      ...(this.#excusedMs.get(task) ?? []),
+    ]);
     return listRuns(inheritance.source)
       .filter(({ trigger, state }) => trigger === 'schedule' && state === 'succeeded')
-      .filter(({ dueAtMs }) => dueAtMs > sinceMs && !opened.has(dueAtMs))
+      .filter(
+        ({ dueAtMs, nominalMs }) =>
+          sinceMs < dueAtMs && dueAtMs < findConsumedUntilMs(task) && !accounted.has(nominalMs),
+      )
       .map(({ dueAtMs }) => ({
         rule: 'Inherited Schedule Is Equal',
         text: `${formatTask(task)} has no run for ${formatTime(dueAtMs)}, for which its source has succeeded`,
       }));
   }
 }
+
+/** The due times from this one on are still to come, or are beyond the task's `max_runs`. */
+const findConsumedUntilMs = (task: ModelTask): number =>
+  task.nextAtMs ?? (task.definition.maxRuns === undefined ? Infinity : (listScheduledRuns(task).at(-1)?.dueAtMs ?? 0));
+
+function relinks({ definition, nextAtMs }: ModelTask, event: TaskEvent): boolean {
+  if (event.type === 'DueTimesSkipped') return nextAtMs === null && event.nextAtMs != null;
+  const sourceKeyOf = ({ schedule, after }: TaskDefinition) => (schedule.format === '@after' ? after?.[0] : undefined);
+  return event.type === 'TaskUpdated' && sourceKeyOf(event.definition) !== sourceKeyOf(definition);
+}
+
+/** The schedule of a task that has no due time left does not matter until it gets one again. */
+const lags = (task: ModelTask, source: ModelTask): boolean =>
+  task.nextAtMs !== null && source.nextAtMs !== null && !hasSameTimes(task, source);
 
 const hasSameTimes = (one: ModelTask, other: ModelTask): boolean =>
   formatTimes(one.definition.schedule) === formatTimes(other.definition.schedule);

@@ -7,52 +7,25 @@ import { whyNotServing } from '../node-liveness.ts';
 import { NodeWorld } from '../node-world.ts';
 import { flushPromises } from '../simulate-nodes.ts';
 import { AlertChecker } from './alert-checker.ts';
+import { CatchUpChecker } from './catch-up-checker.ts';
 import { Disruptions } from './disruptions.ts';
+import { FeatureWorkload } from './feature-workload.ts';
 import { LinkChecker } from './link-checker.ts';
 import { LinkWorkload } from './link-workload.ts';
+import { PolicyChecker } from './policy-checker.ts';
 import { ReleaseChecker } from './release-checker.ts';
 import { ScheduleChecker } from './schedule-checker.ts';
+import { CATCH_UP, DENSE, selectTempo } from './tempos.ts';
 
 /**
  * Runs production nodes with tasks that have `after`. Each round has edits and faults, then a stable leader that must
  * meet its obligations, and then perhaps an outage of the whole cluster.
  */
 
-interface Tempo {
-  readonly schedules: readonly string[];
-  readonly rounds: number;
-  readonly roundMs: number;
-  readonly actionsMax: number;
-  /** Returns how long the cluster is down before a round. */
-  drawOutageMs(random: Random, nowMs: number): number;
-}
-
-/** Due times are seconds apart, so they race with edits, retries and elections. An outage makes them misfire. */
-const DENSE: Tempo = {
-  schedules: ['*/2 * * * * *', '*/3 * * * * *', '1/4 * * * * *', '*/6 * * * * *', '@every 3s', '@every 5s'],
-  rounds: 3,
-  roundMs: 10_000,
-  actionsMax: 40,
-  drawOutageMs: (random) => (random.chance(0.3) ? random.between(11_000, 20_000) : 0),
-};
-
-const SPARSE_STEP_MS = 15 * 60_000;
-const WAKE_UP_MS = 2_500;
-
-/** Hours pass, so blocked tasks must alert. The cluster is up only around its due times, and misses some of them. */
-const SPARSE: Tempo = {
-  schedules: ['*/15 * * * *', '*/15 * * * *', '*/30 * * * *', '15,45 * * * *', '15 */2 * * *'],
-  rounds: 9,
-  roundMs: 4_000,
-  actionsMax: 2,
-  drawOutageMs: (random, nowMs) => random.pick([1, 1, 1, 2]) * SPARSE_STEP_MS - (nowMs % SPARSE_STEP_MS) - WAKE_UP_MS,
-};
-
-const isSparse = (seed: number): boolean => seed % 3 === 0;
+/** These seeds have links alone, so that no other feature ends a chain before a fault of the links shows. */
+const hasOnlyLinks = (seed: number): boolean => [5, 8, 9].includes(seed % 10);
 
 const RECOVERY_MS_MAX = 60_000;
-/** A stable leader needs milliseconds, but an alert may have to wait for the claim of a lost node to expire. */
-const OBLIGATION_MS_MAX = 20_000;
 /** In a dense run, the next due time would hide an obligation that has been forgotten. */
 const LEADER_OBLIGATION_MS_MAX = 1_000;
 const POLL_MS = 100;
@@ -64,25 +37,40 @@ export async function simulateLinks({
 }: Pick<SimulationOptions, 'seed' | 'traceLine'>): Promise<SimulationReport> {
   const file = traceLine === undefined ? null : createTraceFile(traceLine);
   const world = new NodeWorld({ seed, file, allowsFirstRelease: false });
-  const tempo = isSparse(seed) ? SPARSE : DENSE;
-  const checker = new LinkChecker(world, [ReleaseChecker, ScheduleChecker, AlertChecker]);
-  const workload = new LinkWorkload(world, checker.model, createRandom(seed, 'links'), tempo.schedules);
+  const tempo = selectTempo(seed);
+  const checker = new LinkChecker(world, [
+    ReleaseChecker,
+    ScheduleChecker,
+    CatchUpChecker,
+    PolicyChecker,
+    AlertChecker,
+  ]);
+  const features = hasOnlyLinks(seed)
+    ? null
+    : new FeatureWorkload(world, checker.model, createRandom(seed, 'features'), tempo);
+  const workload = new LinkWorkload(world, checker.model, createRandom(seed, 'links'), tempo, features);
   const disruptions = new Disruptions(world, createRandom(seed, 'disruptions'));
   const random = createRandom(seed, 'rounds');
 
   function* runRounds(): Generator<void, void> {
     disruptions.end();
     yield* waitUntilServing(world);
+    features?.prepareCluster();
     while (workload.createNext()) yield* waitFor(world, CREATION_MS);
-    if (isSparse(seed)) workload.breakChain();
-    else workload.varyTargets();
+    if (tempo === DENSE || tempo === CATCH_UP) workload.varyTargets();
+    else if (features === null || random.chance(0.3)) workload.breakChain();
     yield* waitFor(world, CREATION_MS);
     for (let round = 0; round < tempo.rounds; round += 1) {
       const outageMs = tempo.drawOutageMs(random, world.nowMs);
-      if (outageMs > 0) yield* disruptions.takeDown(outageMs);
+      if (outageMs > 0) {
+        checker.model.outages.push({ fromMs: world.nowMs, throughMs: world.nowMs + outageMs });
+        yield* disruptions.takeDown(outageMs);
+      }
       disruptions.begin(tempo.roundMs);
       for (let left = random.below(tempo.actionsMax + 1); left > 0; left -= 1)
         world.queue.after(drawActionDelayMs(random, world.nowMs, tempo.roundMs), () => workload.act());
+      if (features !== null)
+        world.queue.after(drawActionDelayMs(random, world.nowMs, tempo.roundMs), () => features.operateCluster());
       yield* waitFor(world, tempo.roundMs);
       disruptions.end();
       yield* waitUntilServing(world);
@@ -134,12 +122,12 @@ function* checkObligations(world: NodeWorld, checker: LinkChecker): Generator<vo
   const startMs = world.nowMs;
   for (let unmet = checker.listObligations(); unmet.length > 0; ) {
     yield* waitFor(world, POLL_MS);
-    const texts = new Set(checker.listObligations().map(({ text }) => text));
-    unmet = unmet.filter(({ text }) => texts.has(text));
+    const extrasMs = new Map(checker.listObligations().map(({ text, extraMs = 0 }) => [text, extraMs]));
+    unmet = unmet
+      .filter(({ text }) => extrasMs.has(text))
+      .map((one) => ({ ...one, extraMs: Math.max(one.extraMs ?? 0, extrasMs.get(one.text) ?? 0) }));
     const waitedMs = Math.round(world.nowMs - startMs);
-    const overdue = unmet.find(
-      ({ needsTarget }) => waitedMs > (needsTarget ? OBLIGATION_MS_MAX : LEADER_OBLIGATION_MS_MAX),
-    );
+    const overdue = unmet.find(({ extraMs = 0 }) => waitedMs > LEADER_OBLIGATION_MS_MAX + extraMs);
     if (overdue !== undefined) throw new SafetyBroken(overdue.rule, `after ${waitedMs} stable ms, ${overdue.text}`);
   }
 }

@@ -1,20 +1,24 @@
-import { schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
-import type { OccurrenceSpan, Schedule } from '../../../../src/schedule/types.ts';
-import type { TaskEvent } from '../../../../src/tasks/evolve/event.ts';
+import { createCalendarPlanner, schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
+import type { Calendars, OccurrenceSpan, Schedule } from '../../../../src/schedule/types.ts';
+import type { TaskCreated, TaskEvent } from '../../../../src/tasks/evolve/event.ts';
 import type { Execution, UpstreamRun } from '../../../../src/tasks/execution.ts';
-import type { TaskDefinition, TaskId } from '../../../../src/tasks/task.ts';
+import type { DueSpan, Occurrence, TaskDefinition, TaskId } from '../../../../src/tasks/task.ts';
+import { formatTimes, nextOccurrence, restrictionsOf, toOccurrence } from './schedule-times.ts';
 
 /**
  * The recurring tasks and their runs, built from committed events alone. Nothing in this folder may import
- * `src/tasks/upstream`, or the checkers would repeat its mistakes. The workload uses no jitter, so due times are nominal.
+ * `src/tasks/upstream`, or the checkers would repeat its mistakes.
  */
 
 /** A decision rests on reads. What was committed up to this long before its entry was written is concurrent with it. */
 export const CONCURRENT_MS = 500;
+/** After downtime, `misfire` applies to a run that is later than this. */
+export const LATE_MS = 10_000;
+/** Likewise without downtime, for a task with `overlap: allow` and no limit. */
+export const QUEUED_LATE_MS = 60_000;
 
-export interface ModelRun extends Pick<Execution, 'run' | 'executionId' | 'trigger'> {
-  /** For a manual run, the time of the request. */
-  readonly dueAtMs: number;
+/** Both times of a manual run are the time of its request. */
+export interface ModelRun extends Occurrence, Pick<Execution, 'run' | 'executionId' | 'trigger'> {
   readonly hasOwnBody: boolean;
   /** A `gated` run waits for upstream tasks. A `dropped` one was skipped or cancelled. */
   state: 'gated' | 'queued' | 'claimed' | 'succeeded' | 'failed' | 'dropped';
@@ -22,9 +26,19 @@ export interface ModelRun extends Pick<Execution, 'run' | 'executionId' | 'trigg
   needsRelease: boolean;
   /** The items of its last `UpstreamChecked`. */
   recorded: readonly UpstreamRun[];
+  /** The time from which its `start_within` counts, once it is released. */
+  readyAtMs?: number;
+  releasedAtMs?: number;
+  /** When its request ended, and when the log recorded that. */
+  success?: { readonly endedAtMs: number; readonly recordedAtMs: number };
+  hasAttempt: boolean;
+  /** A client has retried or forced it. */
+  isRevived: boolean;
+  /** Retention has deleted it. */
+  isPruned: boolean;
 }
 
-/** A time in which a task had one schedule. */
+/** A time in which a task had one schedule. Its calendars are inlined. */
 export interface Epoch {
   readonly schedule: Schedule;
   readonly fromMs: number;
@@ -34,12 +48,20 @@ export interface Epoch {
 export interface ModelTask {
   readonly taskId: TaskId;
   definition: TaskDefinition;
-  state: 'scheduled' | 'paused' | 'cancelled';
+  /** The schedule of its last epoch. */
+  schedule: Schedule;
+  state: 'scheduled' | 'paused' | 'completed' | 'cancelled';
   nextAtMs: number | null;
+  /** The pending runs that the last change has carried over. */
+  carried: readonly Occurrence[];
+  /** When the task last got a due time after it had none. */
+  reopenedAtMs: number;
+  /** When it was last updated or resumed. */
+  editedAtMs: number;
   pausedAtMs: number;
   readonly runs: Map<number, ModelRun>;
-  /** The due times that were skipped, or that passed during a pause. */
-  readonly skippedMs: Set<number>;
+  /** The occurrences that were skipped, or that passed during a pause. */
+  readonly skipped: Occurrence[];
   readonly epochs: Epoch[];
   /** Each key that the task has had, and when it lost the key or was cancelled. */
   readonly keysUntilMs: Map<string | undefined, number>;
@@ -51,30 +73,35 @@ export const listRuns = ({ runs }: ModelTask): readonly ModelRun[] => [...runs.v
 export const listGatedRuns = (task: ModelTask): readonly ModelRun[] =>
   listRuns(task).filter(({ state }) => state === 'gated');
 
+export const listScheduledRuns = (task: ModelTask): readonly ModelRun[] =>
+  listRuns(task).filter(({ trigger }) => trigger === 'schedule');
+export const findNextOccurrence = ({ nextAtMs, carried, schedule }: ModelTask): Occurrence | undefined =>
+  nextAtMs === null
+    ? undefined
+    : (carried.find(({ dueAtMs }) => dueAtMs === nextAtMs) ?? toOccurrence(schedule, nextAtMs));
+
 export const formatTask = ({ taskId, definition }: ModelTask): string => `${definition.key} (${taskId})`;
-export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(11, 23);
+export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(5, 23);
 export const formatRun = (task: ModelTask, { run, trigger, dueAtMs }: ModelRun): string =>
   `run ${run} of ${formatTask(task)}, by ${trigger} for ${formatTime(dueAtMs)},`;
 
-export const nextDueMs = (schedule: Schedule, afterMs: number): number =>
-  schedulePlanner.nextFireMs(schedule, afterMs) ?? Number.POSITIVE_INFINITY;
-
-/** Schedules with the same text here have the same due times. */
-export function formatTimes(schedule: Schedule): string {
-  if (schedule.kind === 'once') return String(schedule.atMs);
-  const times = schedule.kind === 'cron' ? schedule.fields : `every ${schedule.everyMs} from ${schedule.anchorMs}`;
-  return schedule.within?.endsAtMs === undefined ? times : `${times} until ${schedule.within.endsAtMs}`;
-}
-
 export class TaskModel {
+  readonly planner = createCalendarPlanner(schedulePlanner, () => this.#calendars);
+  /** The times in which the simulation has taken the whole cluster down. */
+  readonly outages: DueSpan[] = [];
+  /** The paused job types of the only app. Null is the whole app. */
+  pausedJobs: readonly (string | null)[] = [];
+  jobsResumedAtMs = 0;
   readonly #tasks = new Map<TaskId, ModelTask>();
+  readonly #lastHolders = new Map<string | undefined, ModelTask>();
+  #calendars: Calendars = {};
 
-  /** Includes the cancelled tasks. */
+  /** Includes the finished tasks. */
   get all(): readonly ModelTask[] {
     return [...this.#tasks.values()];
   }
   get live(): readonly ModelTask[] {
-    return this.all.filter(({ state }) => state !== 'cancelled');
+    return this.all.filter(({ state }) => state === 'scheduled' || state === 'paused');
   }
   taskOf(event: TaskEvent): ModelTask | undefined {
     return 'taskId' in event ? this.#tasks.get(event.taskId) : undefined;
@@ -82,56 +109,100 @@ export class TaskModel {
   holderOf(key: string | undefined): ModelTask | undefined {
     return key === undefined ? undefined : this.live.find(({ definition }) => definition.key === key);
   }
+  /** A completed task keeps its key until another task takes it, or retention deletes it. */
+  completedHolderOf(key: string): ModelTask | undefined {
+    const task = this.#lastHolders.get(key);
+    return task?.state === 'completed' && task.definition.key === key ? task : undefined;
+  }
+  isJobPaused({ definition: { jobType } }: ModelTask): boolean {
+    return jobType !== undefined && this.pausedJobs.some((job) => job === null || job === jobType);
+  }
 
   apply(event: TaskEvent, atMs: number): void {
-    if (event.type === 'TaskCreated' && event.definition.schedule.kind !== 'once') {
-      const { taskId, definition, nextAtMs } = event;
-      this.#tasks.set(taskId, {
-        taskId,
-        definition,
-        state: 'scheduled',
-        nextAtMs,
-        pausedAtMs: 0,
-        runs: new Map(),
-        skippedMs: new Set(),
-        epochs: [{ schedule: definition.schedule, fromMs: atMs, untilMs: Number.POSITIVE_INFINITY }],
-        keysUntilMs: new Map([[definition.key, Number.POSITIVE_INFINITY]]),
-      });
+    if (event.type === 'TaskCreated' && event.definition.schedule.kind !== 'once') this.#addTask(event);
+    if (event.type === 'JobPausesSet') {
+      if (event.jobs.length < this.pausedJobs.length) this.jobsResumedAtMs = atMs;
+      this.pausedJobs = event.jobs;
+    }
+    if (event.type === 'CalendarSet') {
+      this.#calendars = { ...this.#calendars, [event.name]: event.days };
+      for (const task of this.all) this.#updateSchedule(task, atMs);
     }
     const task = this.taskOf(event);
     if (task === undefined) return;
-    if ('nextAtMs' in event && event.nextAtMs !== undefined) task.nextAtMs = event.nextAtMs;
+    if ('nextAtMs' in event && event.nextAtMs !== undefined) {
+      if (task.nextAtMs === null && event.type !== 'DueTimesSkipped') task.reopenedAtMs = atMs;
+      task.nextAtMs = event.nextAtMs;
+    }
+    if ('plan' in event && event.plan !== undefined) task.carried = event.plan.carried ?? [];
     applyTaskEvent(task, event, atMs);
+    if (event.type === 'TaskCreated' || event.type === 'TaskUpdated') {
+      this.#lastHolders.set(event.definition.key, task);
+      this.#updateSchedule(task, atMs);
+    }
     const run = 'run' in event && event.run !== undefined ? task.runs.get(event.run) : undefined;
-    if (run !== undefined) applyRunEvent(task, run, event);
+    if (run !== undefined) applyRunEvent(task, run, event, atMs);
+    updateCompletion(task);
   }
+
+  #addTask({ taskId, definition, nextAtMs }: TaskCreated): void {
+    this.#tasks.set(taskId, {
+      taskId,
+      definition,
+      schedule: definition.schedule,
+      state: 'scheduled',
+      nextAtMs,
+      carried: [],
+      reopenedAtMs: 0,
+      editedAtMs: 0,
+      pausedAtMs: 0,
+      runs: new Map(),
+      skipped: [],
+      epochs: [],
+      keysUntilMs: new Map([[definition.key, Number.POSITIVE_INFINITY]]),
+    });
+  }
+
+  #updateSchedule(task: ModelTask, atMs: number): void {
+    const schedule = this.planner.resolveCalendars(task.definition.schedule);
+    const epoch = task.epochs.at(-1);
+    if (epoch !== undefined && formatTimes(epoch.schedule) === formatTimes(schedule)) return;
+    if (epoch !== undefined) epoch.untilMs = atMs;
+    task.epochs.push({ schedule, fromMs: atMs, untilMs: Number.POSITIVE_INFINITY });
+    task.schedule = schedule;
+  }
+}
+
+function updateCompletion(task: ModelTask): void {
+  const isDone = task.nextAtMs === null && !listRuns(task).some(isOpen);
+  if (task.state === 'completed' && !isDone) task.state = 'scheduled';
+  // A calendar may give a paused task due times again, and must not end its pause.
+  const mayComplete =
+    task.state === 'paused' && restrictionsOf(task.definition.schedule).except?.calendars === undefined;
+  if (isDone && (task.state === 'scheduled' || mayComplete)) task.state = 'completed';
 }
 
 function applyTaskEvent(task: ModelTask, event: TaskEvent, atMs: number): void {
   switch (event.type) {
-    case 'TaskUpdated': {
-      const { schedule, key } = event.definition;
-      const epoch = task.epochs.at(-1);
-      if (epoch !== undefined && formatTimes(epoch.schedule) !== formatTimes(schedule)) {
-        epoch.untilMs = atMs;
-        task.epochs.push({ schedule, fromMs: atMs, untilMs: Number.POSITIVE_INFINITY });
-      }
-      task.keysUntilMs.set(task.definition.key, atMs).set(key, Number.POSITIVE_INFINITY);
+    case 'TaskUpdated':
+      task.keysUntilMs.set(task.definition.key, atMs).set(event.definition.key, Number.POSITIVE_INFINITY);
       task.definition = event.definition;
+      task.editedAtMs = atMs;
       addSkipped(task, event.unsent);
       return;
-    }
     case 'TaskPaused':
       task.state = 'paused';
       task.pausedAtMs = atMs;
       return;
     case 'TaskResumed':
       task.state = 'scheduled';
+      task.editedAtMs = atMs;
       addSkipped(task, event.unsent);
       return;
     case 'TaskCancelled':
+    case 'TaskRemoved':
+      if (task.state !== 'cancelled') task.keysUntilMs.set(task.definition.key, atMs);
       task.state = 'cancelled';
-      task.keysUntilMs.set(task.definition.key, atMs);
       for (const run of listRuns(task).filter(isOpen)) run.state = 'dropped';
       return;
     case 'DueTimesSkipped':
@@ -144,6 +215,9 @@ function applyTaskEvent(task: ModelTask, event: TaskEvent, atMs: number): void {
     case 'ExecutionRequested':
       if (event.backfill === undefined) addRun(task, event, 'manual', atMs, false);
       else addRun(task, event, 'backfill', event.backfill.scheduledAtMs, task.definition.after !== undefined);
+      return;
+    case 'HistoryPruned':
+      for (const run of event.runs.flatMap((number) => task.runs.get(number) ?? [])) run.isPruned = true;
       return;
     case 'ExecutionsWithdrawn':
       for (const run of event.runs.flatMap((number) => task.runs.get(number) ?? [])) {
@@ -158,20 +232,22 @@ function applyTaskEvent(task: ModelTask, event: TaskEvent, atMs: number): void {
   }
 }
 
-function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent): void {
+function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent, atMs: number): void {
   switch (event.type) {
     case 'UpstreamChecked':
       run.recorded = event.upstream;
-      if (event.isReleased) release(run);
+      if (event.isReleased) release(run, atMs, event.readyAtMs);
       return;
     case 'ExecutionRevived':
       // The retry of a waiting run forces it. A run that failed while it waited must wait again.
       if (run.state === 'failed' && run.needsRelease && task.definition.after !== undefined) run.state = 'gated';
-      else release(run);
+      else release(run, atMs);
+      run.isRevived = true;
       return;
     case 'ExecutionClaimed':
     case 'AttemptClaimed':
       run.state = 'claimed';
+      run.hasAttempt = true;
       return;
     case 'AttemptFailed':
     case 'AttemptLost':
@@ -180,6 +256,7 @@ function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent): void {
       return;
     case 'ExecutionSucceeded':
       run.state = 'succeeded';
+      run.success = { endedAtMs: event.endedAtMs, recordedAtMs: atMs };
       return;
     case 'ExecutionFailed':
     case 'ExecutionDoubted':
@@ -190,14 +267,16 @@ function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent): void {
   }
 }
 
-function release(run: ModelRun): void {
+function release(run: ModelRun, atMs: number, readyAtMs = atMs): void {
+  run.releasedAtMs = atMs;
+  run.readyAtMs = readyAtMs;
   run.state = 'queued';
   run.needsRelease = false;
 }
 
 function addRun(
   task: ModelTask,
-  { run, executionId, own }: Pick<Execution, 'run' | 'executionId' | 'own'>,
+  { run, executionId, own, shiftMs = 0 }: Pick<Execution, 'run' | 'executionId' | 'own' | 'shiftMs'>,
   trigger: ModelRun['trigger'],
   dueAtMs: number,
   isGated: boolean,
@@ -206,17 +285,27 @@ function addRun(
     run,
     executionId,
     trigger,
+    nominalMs: dueAtMs - shiftMs,
     dueAtMs,
     hasOwnBody: own !== undefined,
     state: isGated ? 'gated' : 'queued',
     needsRelease: isGated,
     recorded: [],
+    hasAttempt: false,
+    isRevived: false,
+    isPruned: false,
   });
 }
 
-function addSkipped({ skippedMs }: ModelTask, spans: readonly OccurrenceSpan[] = []): void {
-  for (const { fromMs, throughMs, count } of spans) {
+export const listNominalTimes = (spans: readonly OccurrenceSpan[] = []): readonly number[] =>
+  spans.flatMap(({ fromMs, throughMs, count }) => {
     const stepMs = count === 1 ? 0 : (throughMs - fromMs) / (count - 1);
-    for (let at = 0; at < count; at += 1) skippedMs.add(fromMs + at * stepMs);
+    return Array.from({ length: count }, (_, at) => fromMs + at * stepMs);
+  });
+
+function addSkipped({ skipped, schedule }: ModelTask, spans: readonly OccurrenceSpan[] | undefined): void {
+  for (const nominalMs of listNominalTimes(spans)) {
+    const planned = nextOccurrence(schedule, nominalMs - 1);
+    skipped.push(planned.nominalMs === nominalMs ? planned : { nominalMs, dueAtMs: nominalMs });
   }
 }
