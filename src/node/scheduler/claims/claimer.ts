@@ -1,5 +1,5 @@
 import type { Projection } from '../../../store/state/projection.ts';
-import { destinationOf } from '../../../tasks/callbacks/destination.ts';
+import { type Destination, destinationOf } from '../../../tasks/callbacks/destination.ts';
 import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
 import { listPausesOfJob } from '../../../tasks/cluster/job-pauses.ts';
 import { jobsResumedAtMs } from '../../../tasks/cluster/settings.ts';
@@ -36,7 +36,7 @@ import {
   opensRun,
 } from './admission.ts';
 import { type ProposerParts, proposeClaim, proposeDecision, proposePreclaim } from './claim-proposer.ts';
-import { chooseSlotQueue, decideRetryStep, type RoutedRun } from './routing.ts';
+import { chooseSlotQueue, decideRetryStep } from './routing.ts';
 
 export interface ClaimerOptions {
   readonly projection: Pick<Projection, 'entities'>;
@@ -45,6 +45,8 @@ export interface ClaimerOptions {
   readonly reports: MissingReportOptions;
   readonly hasTestClock: boolean;
 }
+
+type FoundRun = Pick<DueRun, 'task' | 'execution' | 'app'> & Pick<Destination, 'job'>;
 
 /** Collects the facts about a due run, passes them to `admit`, and claims, ends or requeues the run accordingly. */
 export class Claimer {
@@ -79,7 +81,7 @@ export class Claimer {
 
   /** Claims, ends or requeues the run at the head of a queue. Its rows must be in memory. */
   decide(queued: QueuedRun, given: EvaluationContext): void {
-    const found = this.#describe(queued, this.#options.projection.entities.task(queued.position.taskId), given);
+    const found = this.#prepare(queued, this.#options.projection.entities.task(queued.position.taskId), given);
     if (found === null) return;
     const outageContext = toRunContext(found, given, this.#parts.meta());
     const { task, execution } = found;
@@ -105,7 +107,7 @@ export class Claimer {
    */
   decideProposed(task: Task, position: QueuePosition, given: EvaluationContext): boolean {
     const { router, pending } = this.#parts;
-    const due = this.#describe({ position, key: router.initialKey(task.definition, null) }, task, given);
+    const due = this.#prepare({ position, key: router.initialKey(task.definition, null) }, task, given);
     if (due !== null) {
       const context = toRunContext(due, given, this.#parts.meta());
       const admission = admit(due, this.#view, context);
@@ -116,44 +118,52 @@ export class Claimer {
   }
 
   /** Returns null if the run is not to be evaluated: its position is stale, or something else has to happen first. */
-  #describe({ position, key }: QueuedRun, stored: Task | undefined, context: EvaluationContext): DueRun | null {
-    const { health, holds, router, workers, retries, pending } = this.#parts;
-    const { entities } = this.#options.projection;
-    const { taskId, run } = position;
+  #prepare(queued: QueuedRun, task: Task | undefined, context: EvaluationContext): DueRun | null {
+    const { health, workers, pending, polls } = this.#parts;
+    const { taskId, run } = queued.position;
     // Resuming a paused task queues its runs again.
-    if (stored?.state !== 'scheduled' || pending.has(position)) return null;
-    const { definition } = stored;
+    if (task?.state !== 'scheduled' || pending.has(queued.position)) return null;
+    const { definition } = task;
     if (this.#excluded !== null && (this.#excluded.has(taskId) || definition.delivery === 'at_most_once')) return null;
-    const execution = run === null ? undefined : entities.execution(taskId, run);
+    const execution = run === null ? undefined : this.#options.projection.entities.execution(taskId, run);
     if (run !== null && (execution === undefined || awaitsUpstream(execution))) return null;
-    if (execution !== undefined && isReplacedRetry(stored, execution))
-      return this.#propose(position, decideReplacedRetry(stored, execution, context), stored, execution);
-    const meta = entities.meta();
-    const replanned =
-      run === null
-        ? (replanAfterForwardStep(stored, meta, context.planner) ?? replanStaleDueTime(stored, meta, context))
-        : null;
-    if (replanned !== null) return this.#propose(position, replanned, stored);
-    const destination = destinationOf(definition);
-    const { app } = destination;
-    const configured = run === null ? decideJobSettings(stored, app, this.#parts.polls) : null;
-    if (configured !== null) return this.#propose(position, configured, stored);
-    if (app !== null && hasLargeBody(stored)) this.#parts.polls?.closeReservedPolls(app);
-    const hold =
-      app === null
-        ? destination.job && holds.holdOfEndpointJob(destination.job, context.nowMs)
-        : holds.holdOf(app, router.jobTypeOf(definition), context.nowMs);
+    const { app, job } = destinationOf(definition);
+    const found = { task, execution, app, job };
+    const correction = this.#decideCorrection(found, context);
+    if (correction !== null) return this.#propose(queued.position, correction, task, execution);
+    if (app !== null && hasLargeBody(task)) polls?.closeReservedPolls(app);
+    const due = this.#describe(queued, found, context.nowMs);
+    const needsWorker = app !== null && due.hold === null && !opensRun(due);
+    if (!needsWorker || workers.of(app) > 0 || workers.isPolling(app)) return due;
+    if (this.#awaitsReconnection(due, context.nowMs)) return null;
+    // This may open the app's circuit breaker, which is one of the facts.
+    health.onNoWorker(definition, context.nowMs);
+    return this.#describe(queued, found, context.nowMs);
+  }
+
+  /** Returns what must be in the log before the evaluation: the end of a replaced retry, a due time or job settings. */
+  #decideCorrection({ task, execution, app }: FoundRun, context: EvaluationContext): LogDecision | null {
+    if (execution !== undefined)
+      return isReplacedRetry(task, execution) ? decideReplacedRetry(task, execution, context) : null;
+    const meta = this.#options.projection.entities.meta();
+    const replanned = replanAfterForwardStep(task, meta, context.planner) ?? replanStaleDueTime(task, meta, context);
+    return replanned ?? decideJobSettings(task, app, this.#parts.polls);
+  }
+
+  /** Collects the facts that `admit` needs. It proposes nothing and moves no run. */
+  #describe({ position, key }: QueuedRun, { task: stored, execution, app, job }: FoundRun, nowMs: number): DueRun {
+    const { health, holds, router, retries } = this.#parts;
+    const meta = this.#options.projection.entities.meta();
+    const { definition } = stored;
+    const jobType = app === null ? null : router.jobTypeOf(definition);
+    const hold = app === null ? job && holds.holdOfEndpointJob(job, nowMs) : holds.holdOf(app, jobType, nowMs);
     const task = restrictToCurrentSchedule(stored);
-    const resumedAtMs = jobsResumedAtMs(meta, destination.job?.app ?? app);
+    const resumedAtMs = jobsResumedAtMs(meta, job?.app ?? app);
     const facts = { task, execution, app, isOnSchedule: false, resumedAtMs };
     const queued = { position: withGroup(position, definition), key, ...facts };
     // The released run meets the target, so only a pause holds its due time back.
     if (opensRun(queued))
       return { ...queued, hold: hold?.reason === 'paused' ? hold : null, breaker: null, isTrial: false };
-    if (app !== null && hold === null && workers.of(app) === 0 && !workers.isPolling(app)) {
-      if (this.#awaitsReconnection(queued, context.nowMs)) return null;
-      health.onNoWorker(definition, context.nowMs);
-    }
     const breaker = hold === null ? health.breakerOf(definition) : null;
     return { ...queued, hold, breaker, isTrial: breaker !== null && retries.isTrial(position) };
   }
@@ -271,7 +281,7 @@ export class Claimer {
    * Right after a leader change, workers may only seem absent (I16). The next run of a recurring task would then
    * supersede one that is late, so such a run is postponed. Returns whether it was.
    */
-  #awaitsReconnection(due: RoutedRun, nowMs: number): boolean {
+  #awaitsReconnection(due: DueRun, nowMs: number): boolean {
     const { presentSinceMs, schedulingSinceMs } = this.#parts.uptime;
     const isNewLeader =
       schedulingSinceMs < presentSinceMs && Math.abs(nowMs - presentSinceMs) < IDLE_WORKER_PRESENCE_MS;

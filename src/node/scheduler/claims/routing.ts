@@ -14,7 +14,7 @@ import type { DueRun } from './admission.ts';
 
 /** Decides to which queue a run goes next. Like `admit`, these functions move no run: `claimer.ts` does. */
 
-export type RoutedRun = Pick<DueRun, 'position' | 'key' | 'task' | 'execution' | 'isOnSchedule'>;
+type RoutedRun = Pick<DueRun, 'position' | 'key' | 'task' | 'execution' | 'isOnSchedule'>;
 
 /** What `chooseSlotQueue` reads of the leader's state. */
 interface RoutingView {
