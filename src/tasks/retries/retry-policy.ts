@@ -93,14 +93,11 @@ export function decideRetry(
 ): AttemptFailed | ExecutionFailed {
   const { nowMs, random, target } = context;
   const kind = classifyForRetry(measured);
-  const backoffMs = Math.max(
-    Math.round(backoffCeilingMs(task.definition.retry, execution.failures) * random),
-    waitMinMs,
-  );
+  const backoffMs = Math.max(jitteredBackoffMs(task.definition.retry, execution.failures, random), waitMinMs);
   const plan =
     kind === null || target === undefined
       ? { delayMs: backoffMs, isFree: false }
-      : planRetry(task, execution, { kind, measured, backoffMs }, { ...context, target });
+      : planRetry(task, execution, { ...context, target, kind, measured, backoffMs });
   const nextAttemptAtMs = nowMs + (plan?.delayMs ?? 0);
   const isExhausted = plan === null || (!plan.isFree && execution.failures + 1 >= task.definition.retry.attempts);
   const failsForKey =
@@ -110,64 +107,75 @@ export function decideRetry(
   return { type: 'AttemptFailed', ...measured, nextAttemptAtMs, ...(plan.isFree ? { isFree: true } : {}) };
 }
 
-/**
- * Returns the delay before the next attempt and whether this failure is free, or null if the run has reached its
- * deadline.
- */
-function planRetry(
-  task: Task,
-  execution: Execution,
-  {
-    kind,
-    measured,
-    backoffMs,
-  }: { readonly kind: FailureKind; readonly measured: AttemptMeasurement; readonly backoffMs: number },
-  { nowMs, random, target, resumedAtMs = 0 }: OutcomeContext & { readonly target: TargetHealthView },
-): { readonly delayMs: number; readonly isFree: boolean } | null {
+interface TargetFailure extends OutcomeContext {
+  readonly target: TargetHealthView;
+  readonly kind: FailureKind;
+  readonly measured: AttemptMeasurement;
+  /** The delay that the task's own policy gives. */
+  readonly backoffMs: number;
+}
+
+/** Applies the three rules at the top of this file. Returns null if the run has reached its deadline. */
+function planRetry(task: Task, execution: Execution, failure: TargetFailure) {
+  const { kind, measured, backoffMs, target, nowMs } = failure;
   const { retry } = task.definition;
-  const streak = streakOf(execution, kind, nowMs);
-  const downSinceMs = Math.min(streak.sinceMs, (kind === 'unreachable' ? target.unreachableSinceMs : null) ?? nowMs);
-  // A job can be days old when its worker goes away (I16).
-  const leftAtMs = destinationOf(task.definition).kind === 'worker' ? downSinceMs : 0;
-  // A circuit breaker holds a due time this long before the run's own wait starts. A token endpoint has no breaker.
-  const heldMs = isTokenOutage(measured) ? OUTAGE_WAIT_CUSTOM_RETRY_MS : 0;
-  const fromMs = Math.max(waitStartedAtMs(execution), resumedAtMs, leftAtMs);
-  const endMs = outageWaitDeadlineMs(retry, fromMs, downSinceMs + heldMs);
+  const endMs = waitEndsAtMs(task, execution, failure);
   const remainingMs = Math.min(endMs, finalAttemptAtMs(task, execution)) - nowMs;
   if (isDefaultPolicy(retry) && measured.startedAtMs >= endMs) return null;
-  if (isTokenOutage(measured)) {
-    if (nowMs >= endMs) return { delayMs: Math.max(backoffMs, TOKEN_FAILURE_TTL_MS), isFree: false };
-    const jitterMs = Math.min(nowMs - streak.sinceMs, TOKEN_RETRY_DELAY_MS_MAX - TOKEN_FAILURE_TTL_MS) * random;
-    const delayMs = TOKEN_FAILURE_TTL_MS + Math.round(jitterMs);
-    return { delayMs: remainingMs > 0 ? Math.min(delayMs, remainingMs) : delayMs, isFree: true };
-  }
   if (kind === 'unreachable') {
-    if (nowMs >= endMs) return { delayMs: backoffMs, isFree: false };
-    // The circuit breaker holds the retry. The growing delay only matters if connections succeed for other runs.
-    const delayMs = Math.round(backoffCeilingMs(DEFAULT_RETRY_POLICY, streak.unreachable) * random);
-    return { delayMs: Math.max(0, Math.min(delayMs, remainingMs)), isFree: true };
+    if (nowMs < endMs) return { delayMs: unreachableDelayMs(execution, failure, remainingMs), isFree: true };
+    return { delayMs: Math.max(backoffMs, isTokenOutage(measured) ? TOKEN_FAILURE_TTL_MS : 0), isFree: false };
   }
   const isUnresponsive = target.respondedAtMs < (previousAttemptStartMs(execution) ?? Number.POSITIVE_INFINITY);
-  const spares =
-    kind === 'unavailable' && isDefaultPolicy(retry) && isUnresponsive
-      ? GATEWAY_ERROR_EXTRA_ATTEMPTS - sparesUsed(execution)
-      : 0;
+  const hasSpares = kind === 'unavailable' && isDefaultPolicy(retry) && isUnresponsive;
+  const spares = hasSpares ? GATEWAY_ERROR_EXTRA_ATTEMPTS - sparesUsed(execution) : 0;
   const isFree = spares > 0;
   const attempts = retry.attempts - execution.failures - (isFree ? 0 : 1);
   const attemptsLeft = attempts > 1 && isFree ? attempts + spares - 1 : attempts;
   // A run with a custom number of attempts is only paced during an outage, not when it is the only run that fails.
-  if (remainingMs <= 0 || (!hasDefaultAttempts(retry) && !target.isRouteDown)) return { delayMs: backoffMs, isFree };
-  const minimumMs = isDefaultPolicy(retry) ? 0 : backoffMs;
-  if (attemptsLeft <= 1) return { delayMs: Math.max(remainingMs, minimumMs), isFree };
-  if (streak.reached < RETRIES_BEFORE_PACING)
-    return {
-      delayMs: isDefaultPolicy(retry) ? Math.round(backoffCeilingMs(retry, streak.reached) * random) : backoffMs,
-      isFree,
-    };
-  const ageMs = nowMs - Math.max(streak.sinceMs, Math.min(resumedAtMs, nowMs)) + RETRY_PACING_OFFSET_MS;
-  const pacedMs = ageMs * ((1 + remainingMs / ageMs) ** ((0.5 + random) / attemptsLeft) - 1);
-  return { delayMs: Math.max(Math.round(pacedMs), minimumMs), isFree };
+  const isPaced = remainingMs > 0 && (hasDefaultAttempts(retry) || target.isRouteDown);
+  return { delayMs: isPaced ? pacedDelayMs(task, execution, failure, remainingMs, attemptsLeft) : backoffMs, isFree };
 }
+
+/** Returns the time until which the run may wait for its target. */
+function waitEndsAtMs({ definition }: Task, execution: Execution, failure: TargetFailure): number {
+  const { kind, measured, target, nowMs, resumedAtMs = 0 } = failure;
+  const { sinceMs } = streakOf(execution, kind, nowMs);
+  const downSinceMs = Math.min(sinceMs, (kind === 'unreachable' ? target.unreachableSinceMs : null) ?? nowMs);
+  // A job can be days old when its worker goes away (I16).
+  const leftAtMs = destinationOf(definition).kind === 'worker' ? downSinceMs : 0;
+  // A circuit breaker holds a due time this long before the run's own wait starts. A token endpoint has no breaker.
+  const heldMs = isTokenOutage(measured) ? OUTAGE_WAIT_CUSTOM_RETRY_MS : 0;
+  const fromMs = Math.max(waitStartedAtMs(execution), resumedAtMs, leftAtMs);
+  return outageWaitDeadlineMs(definition.retry, fromMs, downSinceMs + heldMs);
+}
+
+function unreachableDelayMs(execution: Execution, { measured, nowMs, random }: TargetFailure, remainingMs: number) {
+  const streak = streakOf(execution, 'unreachable', nowMs);
+  // The circuit breaker holds the retry. The growing delay only matters if connections succeed for other runs.
+  if (!isTokenOutage(measured))
+    return Math.max(0, Math.min(jitteredBackoffMs(DEFAULT_RETRY_POLICY, streak.unreachable, random), remainingMs));
+  const jitterMs = Math.min(nowMs - streak.sinceMs, TOKEN_RETRY_DELAY_MS_MAX - TOKEN_FAILURE_TTL_MS) * random;
+  const delayMs = TOKEN_FAILURE_TTL_MS + Math.round(jitterMs);
+  return remainingMs > 0 ? Math.min(delayMs, remainingMs) : delayMs;
+}
+
+/** The last attempt is at the deadline, the first retries are quick, and the others are spread in between. */
+function pacedDelayMs(task: Task, execution: Execution, failure: TargetFailure, remainingMs: number, attempts: number) {
+  const { kind, backoffMs, nowMs, random, resumedAtMs = 0 } = failure;
+  const { retry } = task.definition;
+  const minimumMs = isDefaultPolicy(retry) ? 0 : backoffMs;
+  if (attempts <= 1) return Math.max(remainingMs, minimumMs);
+  const streak = streakOf(execution, kind, nowMs);
+  if (streak.reached < RETRIES_BEFORE_PACING)
+    return isDefaultPolicy(retry) ? jitteredBackoffMs(retry, streak.reached, random) : backoffMs;
+  const ageMs = nowMs - Math.max(streak.sinceMs, Math.min(resumedAtMs, nowMs)) + RETRY_PACING_OFFSET_MS;
+  const pacedMs = ageMs * ((1 + remainingMs / ageMs) ** ((0.5 + random) / attempts) - 1);
+  return Math.max(Math.round(pacedMs), minimumMs);
+}
+
+const jitteredBackoffMs = (retry: RetryPolicy, failuresBefore: number, random: number): number =>
+  Math.round(backoffCeilingMs(retry, failuresBefore) * random);
 
 /** The upper limit of exponential backoff with full jitter. */
 const backoffCeilingMs = (retry: RetryPolicy, failuresBefore: number): number =>
