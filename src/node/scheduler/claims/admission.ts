@@ -1,6 +1,5 @@
 import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
 import { NOT_CONNECTED_REASON } from '../../../tasks/callbacks/receiver.ts';
-import type { Execution } from '../../../tasks/execution.ts';
 import { OUTAGE_WAIT_MAX_MS } from '../../../tasks/limits.ts';
 import { listStartedOpenRuns } from '../../../tasks/occurrences/backfill.ts';
 import {
@@ -16,7 +15,6 @@ import {
   wasMissedInDowntime,
 } from '../../../tasks/runs/claim.ts';
 import { decidePolicies, type PolicyDecision } from '../../../tasks/runs/policies.ts';
-import type { Task } from '../../../tasks/task.ts';
 import type { CircuitBreaker } from '../breaker/circuit-breaker.ts';
 import type { TargetHealthTracker } from '../breaker/target-health.ts';
 import type { JobHold } from '../jobs/job-holds.ts';
@@ -35,20 +33,15 @@ import {
 } from '../limits.ts';
 import { needsSlot } from '../queues/queue.ts';
 import { formatLaneId, type QueueKey, type TargetQueueKey, toUncheckedKey } from '../queues/queue-key.ts';
-import type { QueuedRun, RunQueues } from '../queues/run-queues.ts';
+import type { LoadedRun, RunQueues } from '../queues/run-queues.ts';
 import type { UptimeTracker } from '../uptime-tracker.ts';
 
 export type EvaluationContext = ClaimContext & MisfireContext;
 
 /** A run that is due, with the facts about it. `key` is the queue that it comes from. */
-export interface DueRun extends QueuedRun {
-  readonly task: Task;
-  /** Undefined for the next due time of the task. */
-  readonly execution: Execution | undefined;
+export interface DueRun extends LoadedRun {
   /** The app whose workers run it. Null for an HTTP target. */
   readonly app: string | null;
-  /** Whether this retry has reached its scheduled time, as opposed to being woken early. */
-  readonly isOnSchedule: boolean;
   readonly hold: JobHold | null;
   /** A circuit breaker that is not closed. Null under a hold. */
   readonly breaker: CircuitBreaker | null;

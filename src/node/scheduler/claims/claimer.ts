@@ -23,7 +23,7 @@ import { awaitsUpstream, isAheadOfUpstream, isInherited } from '../../../tasks/u
 import { IDLE_WORKER_PRESENCE_MS } from '../../delivery/limits.ts';
 import type { NotificationAppender } from '../../delivery/outcome-deciders.ts';
 import { decideMissingReport, type MissingReportOptions } from '../jobs/missing-reports.ts';
-import { BACKLOG_EXPIRY_RETRY_MS, ON_TIME_THRESHOLD_MS, SHUTDOWN_SLOW_REQUEST_MS } from '../limits.ts';
+import { ON_TIME_THRESHOLD_MS, RECHECK_DELAY_MS, SHUTDOWN_SLOW_REQUEST_MS } from '../limits.ts';
 import { type QueueKey, type QueuePosition, toUncheckedKey, withGroup } from '../queues/queue-key.ts';
 import type { QueuePlacement } from '../queues/queue-table.ts';
 import type { QueuedRun } from '../queues/run-queues.ts';
@@ -228,14 +228,7 @@ export class Claimer {
         return;
       }
       case 'wait-at-gate':
-        retries.queueAtGate(
-          position,
-          task,
-          execution,
-          admission.gateOwner,
-          Math.max(admission.untilMs, nowMs + BACKLOG_EXPIRY_RETRY_MS),
-          nowMs,
-        );
+        retries.queueAtGate(due, admission.gateOwner, Math.max(admission.untilMs, nowMs + RECHECK_DELAY_MS), nowMs);
         return;
       case 'park':
         this.#park(due, admission, nowMs);
@@ -248,7 +241,7 @@ export class Claimer {
   #park(due: DueRun, { key, untilMs }: Extract<Admission, { kind: 'park' }>, nowMs: number): void {
     const { queues, retries } = this.#parts;
     const to = queues.groups.park(key, queuedPosition(due), due.task.definition, nowMs);
-    retries.onGroupFull(due.position, Math.max(untilMs, nowMs + BACKLOG_EXPIRY_RETRY_MS));
+    retries.onGroupFull(due.position, Math.max(untilMs, nowMs + RECHECK_DELAY_MS));
     if (queues.policy.blockerOf(to) === null) this.#postpone(due, toUncheckedKey(key), nowMs);
   }
 
@@ -268,7 +261,7 @@ export class Claimer {
 
   /** Postpones a run whose queue would otherwise offer it again immediately (Q6). */
   #postpone({ position }: QueuedRun, key: QueueKey, nowMs: number): void {
-    this.#parts.queues.put(key, { ...position, dueAtMs: nowMs + BACKLOG_EXPIRY_RETRY_MS }, 'blocked');
+    this.#parts.queues.put(key, { ...position, dueAtMs: nowMs + RECHECK_DELAY_MS }, 'blocked');
   }
 
   #propose(position: QueuePosition, decision: LogDecision, task: Task, ended?: EndedRun): null {

@@ -10,11 +10,10 @@ import type { Task } from '../../../tasks/task.ts';
 import type { SchedulerParts } from '../parts.ts';
 import { needsSlot } from '../queues/queue.ts';
 import type { QueueKey, TargetQueueKey } from '../queues/queue-key.ts';
+import type { LoadedRun } from '../queues/run-queues.ts';
 import type { DueRun } from './admission.ts';
 
 /** Decides to which queue a run goes next. Like `admit`, these functions move no run: `claimer.ts` does. */
-
-type RoutedRun = Pick<DueRun, 'position' | 'key' | 'task' | 'execution' | 'isOnSchedule'>;
 
 /** What `chooseSlotQueue` reads of the leader's state. */
 interface RoutingView {
@@ -59,7 +58,7 @@ const LANES: readonly QueueKey['lane'][] = [null, 'other paths', 'slow paths'];
  * Chooses the queue in which a run waits for a slot. A waiting run only moves to a slower lane, or a backlog would
  * move each time its path changes speed.
  */
-export function chooseSlotQueue(run: RoutedRun, { router, limiter, health }: RoutingView): TargetQueueKey {
+export function chooseSlotQueue(run: LoadedRun, { router, limiter, health }: RoutingView): TargetQueueKey {
   const { key: from, task, execution, isOnSchedule } = run;
   const isRetry = execution?.attempts.at(-1)?.result === 'failed';
   const routed = router.slotKey(task.definition, isRetry ? 'retry' : 'first_attempt');
