@@ -242,25 +242,25 @@ export class Claimer {
     const { queues, retries } = this.#parts;
     const to = queues.groups.park(key, queuedPosition(due), due.task.definition, nowMs);
     retries.onGroupFull(due.position, Math.max(untilMs, nowMs + RECHECK_DELAY_MS));
-    if (queues.policy.blockerOf(to) === null) this.#postpone(due, toUncheckedKey(key), nowMs);
+    if (queues.policy.blockerOf(to) === null) this.#requeueLater(due, toUncheckedKey(key), nowMs);
   }
 
   #requeue(due: DueRun, { key, cause }: Extract<Admission, { kind: 'wait' }>, nowMs: number): void {
     const { queues, limits, running } = this.#parts;
     if (cause === 'handler') {
       running.awaitHandler(due.task, due.position.run);
-      this.#postpone(due, key, nowMs);
+      this.#requeueLater(due, key, nowMs);
       return;
     }
     // An overflow queue mixes targets (`queue-table.ts`), so it cannot wait for the slot of one.
     const needsOwnQueue = cause === 'no_slot' && limits.blockerOf(key) === null;
     const to = queues.put(key, queuedPosition(due), needsOwnQueue ? 'blocked' : placementOf(due, nowMs));
     if (cause === 'order' ? to.kind === 'unchecked' : queues.policy.blockerOf(to) === null)
-      this.#postpone(due, to, nowMs);
+      this.#requeueLater(due, to, nowMs);
   }
 
-  /** Postpones a run whose queue would otherwise offer it again immediately (Q6). */
-  #postpone({ position }: QueuedRun, key: QueueKey, nowMs: number): void {
+  /** Makes a run due a little later, because its queue would otherwise offer it again immediately (Q6). */
+  #requeueLater({ position }: QueuedRun, key: QueueKey, nowMs: number): void {
     this.#parts.queues.put(key, { ...position, dueAtMs: nowMs + RECHECK_DELAY_MS }, 'blocked');
   }
 
@@ -272,7 +272,7 @@ export class Claimer {
 
   /**
    * Right after a leader change, workers may only seem absent (I16). The next run of a recurring task would then
-   * supersede one that is late, so such a run is postponed. Returns whether it was.
+   * supersede one that is late, so such a run is requeued. Returns whether it was.
    */
   #awaitsReconnection(due: DueRun, nowMs: number): boolean {
     const { presentSinceMs, schedulingSinceMs } = this.#parts.uptime;
@@ -280,7 +280,7 @@ export class Claimer {
       schedulingSinceMs < presentSinceMs && Math.abs(nowMs - presentSinceMs) < IDLE_WORKER_PRESENCE_MS;
     const isLate = due.execution !== undefined || nowMs - (due.task.nextAtMs ?? nowMs) > MISFIRE_AFTER_MS;
     if (!isNewLeader || !isLate || due.task.definition.schedule.kind === 'once') return false;
-    this.#postpone(due, toUncheckedKey(chooseSlotQueue(due, this.#parts)), nowMs);
+    this.#requeueLater(due, toUncheckedKey(chooseSlotQueue(due, this.#parts)), nowMs);
     return true;
   }
 
@@ -312,7 +312,7 @@ export class Claimer {
     }
     const executions = openRuns.flatMap((run) => this.#options.projection.entities.execution(taskId, run) ?? []);
     const isEnding = executions.filter((execution) => this.#endIfStale(due.task, execution, context)).length > 0;
-    if (isEnding) this.#postpone(due, toUncheckedKey(chooseSlotQueue(due, this.#parts)), context.nowMs);
+    if (isEnding) this.#requeueLater(due, toUncheckedKey(chooseSlotQueue(due, this.#parts)), context.nowMs);
     return isEnding;
   }
 
