@@ -15,9 +15,9 @@ interface Workers extends DeclaredJobs {
  * Gives a notification the settings of the job that it names, or returns null if it needs none. This precedes its first
  * claim, because only then is every leader sure to know a worker of that job.
  */
-export function decideJobSettings(task: Task, app: string | null, workers: Workers | undefined): LogDecision | null {
+export function decideJobSettings(task: Task, app: string, workers: Workers | undefined): LogDecision | null {
   const { taskId, version, nextAtMs, definition } = task;
-  if (app === null || version > 1 || nextAtMs === null || !definition.tags.includes(NOTIFICATION_TAG)) return null;
+  if (version > 1 || nextAtMs === null || !definition.tags.includes(NOTIFICATION_TAG)) return null;
   const jobType = getClaimJobType(definition, workers);
   const declared = jobType === null ? undefined : workers?.settingsOf(app, jobType);
   // A test notification keeps its single attempt.

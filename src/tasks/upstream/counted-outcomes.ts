@@ -13,8 +13,8 @@ import { type Execution, nominalMsOf } from '../execution.ts';
 import { clipSpan, type LedgerSpan } from '../ledger/ledger.ts';
 import { overlaps, takeContiguousRuns } from '../occurrences/backfill.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
-import type { UpstreamFacts } from './match.ts';
 import { nextNominalMs } from './nominal-times.ts';
+import type { UpstreamFacts } from './upstream.ts';
 
 /** `unknown` means that some occurrences around this one have succeeded, and nothing shows which. */
 type CountedOutcome = 'succeeded' | 'not_succeeded' | 'unknown';

@@ -4,6 +4,7 @@ import type { Schedule } from '../../schedule/types.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
 import { removeJitter } from '../occurrences/same-schedule.ts';
+import type { UpstreamFacts } from './upstream.ts';
 
 interface Scheduled {
   readonly definition: { readonly schedule: Schedule };
@@ -36,8 +37,21 @@ export function lastNominalMs(
  * Returns the nominal time up to which the occurrences of `upstream` count for a run with its own schedule. That is the
  * run's nominal time, unless either task has been moved to a workday.
  */
-export function findMatchedMs(task: Scheduled, run: Execution, upstream: Scheduled, planner: SchedulePlanner): number {
-  return includeEarlierMoves(upstream, findOwnTimeMs(task, run, upstream, planner), planner);
+export function findMatchedMs(
+  task: Scheduled,
+  run: Execution,
+  { task: upstream, runs }: UpstreamFacts,
+  planner: SchedulePlanner,
+): number {
+  const atMs = findOwnTimeMs(task, run, upstream, planner);
+  // An edit can have undone a move in the schedule, although its run was due already.
+  const due = runs.filter(({ trigger, scheduledAtMs }) => trigger === 'schedule' && scheduledAtMs <= atMs);
+  const carried = upstream.carried?.filter(({ dueAtMs }) => dueAtMs <= atMs) ?? [];
+  return Math.max(
+    includeEarlierMoves(upstream, atMs, planner),
+    ...due.map(nominalMsOf),
+    ...carried.map(({ nominalMs }) => nominalMs),
+  );
 }
 
 /**

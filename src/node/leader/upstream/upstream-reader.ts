@@ -11,7 +11,7 @@ import { encodeTaskKeyRowKey } from '../../../tasks/task-key.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import type { FactsByKey } from '../../../tasks/upstream/check-run.ts';
 import { isRetained } from '../../../tasks/upstream/counted-outcomes.ts';
-import type { UpstreamFacts } from '../../../tasks/upstream/match.ts';
+import type { UpstreamFacts } from '../../../tasks/upstream/upstream.ts';
 import { UPSTREAM_COUNTED_RUNS_MAX, UPSTREAM_LEDGER_PAGES_MAX, UPSTREAM_RUNS_MAX } from '../limits.ts';
 
 /** Reads the upstream tasks for one batch of checks. Dependent tasks of the same task share the reads. */

@@ -1,5 +1,6 @@
 import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
 import { NOT_CONNECTED_REASON } from '../../../tasks/callbacks/receiver.ts';
+import type { JobPausePeriod } from '../../../tasks/cluster/job-pauses.ts';
 import { OUTAGE_WAIT_MAX_MS } from '../../../tasks/limits.ts';
 import { listStartedOpenRuns } from '../../../tasks/occurrences/backfill.ts';
 import {
@@ -49,6 +50,10 @@ export interface DueRun extends LoadedRun {
   readonly isTrial: boolean;
   /** When the jobs of its app were last resumed. */
   readonly resumedAtMs: number;
+  /** The due time becomes a run that waits for upstream tasks. That needs neither its target nor a slot. */
+  readonly opensRun: boolean;
+  /** Only with `opensRun`. */
+  readonly jobPauses?: readonly JobPausePeriod[];
 }
 
 /** What `admit` reads of the leader's state. */
@@ -151,10 +156,6 @@ function checkPolicies(due: DueRun, context: EvaluationContext, hasUnfinishedRun
   return decided && { ...decided, kind: 'decide' };
 }
 
-/** Whether the due time becomes a run that waits for upstream tasks. That needs neither its target nor a slot. */
-export const opensRun = ({ task, execution }: Pick<DueRun, 'task' | 'execution'>): boolean =>
-  execution === undefined && task.definition.after !== undefined;
-
 function applyPolicies(due: DueRun, view: AdmissionView, context: EvaluationContext): Admission {
   const { task, app } = due;
   const hasUnfinishedRun =
@@ -162,7 +163,7 @@ function applyPolicies(due: DueRun, view: AdmissionView, context: EvaluationCont
     (listStartedOpenRuns(task).length > 0 || view.running.findBlockingHandler(task, null) !== undefined);
   const decided = checkPolicies(due, context, hasUnfinishedRun);
   if (decided !== null) return decided;
-  if (opensRun(due)) {
+  if (due.opensRun) {
     const opened = decideClaim(task, context);
     return opened.ok ? { kind: 'decide', decision: opened.value.decision } : { kind: 'wait-for-runs' };
   }

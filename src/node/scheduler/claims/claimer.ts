@@ -3,9 +3,9 @@ import { type Destination, destinationOf } from '../../../tasks/callbacks/destin
 import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
 import { listPausesOfJob } from '../../../tasks/cluster/job-pauses.ts';
 import { jobsResumedAtMs } from '../../../tasks/cluster/settings.ts';
-import type { StateMeta } from '../../../tasks/entities.ts';
 import { type Execution, readySinceMs } from '../../../tasks/execution.ts';
 import { MISFIRE_AFTER_MS } from '../../../tasks/limits.ts';
+import type { StateMeta } from '../../../tasks/entities.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
 import { decideJobSettings } from '../../../tasks/notifications/job-settings.ts';
 import { replanStaleDueTime } from '../../../tasks/occurrences/calendar-change.ts';
@@ -27,14 +27,7 @@ import { ON_TIME_THRESHOLD_MS, RECHECK_DELAY_MS, SHUTDOWN_SLOW_REQUEST_MS } from
 import { type QueueKey, type QueuePosition, toUncheckedKey, withGroup } from '../queues/queue-key.ts';
 import type { QueuePlacement } from '../queues/queue-table.ts';
 import type { QueuedRun } from '../queues/run-queues.ts';
-import {
-  type Admission,
-  type AdmissionView,
-  admit,
-  type DueRun,
-  type EvaluationContext,
-  opensRun,
-} from './admission.ts';
+import { type Admission, type AdmissionView, admit, type DueRun, type EvaluationContext } from './admission.ts';
 import { type ProposerParts, proposeClaim, proposeDecision, proposePreclaim } from './claim-proposer.ts';
 import { chooseSlotQueue, decideRetryStep } from './routing.ts';
 
@@ -46,7 +39,7 @@ export interface ClaimerOptions {
   readonly hasTestClock: boolean;
 }
 
-type FoundRun = Pick<DueRun, 'task' | 'execution' | 'app'> & Pick<Destination, 'job'>;
+type FoundRun = Pick<DueRun, 'task' | 'execution' | 'app'> & Pick<Destination, 'job'> & { readonly meta: StateMeta };
 
 /** Collects the facts about a due run, passes them to `admit`, and claims, ends or requeues the run accordingly. */
 export class Claimer {
@@ -83,13 +76,13 @@ export class Claimer {
   decide(queued: QueuedRun, given: EvaluationContext): void {
     const found = this.#prepare(queued, this.#options.projection.entities.task(queued.position.taskId), given);
     if (found === null) return;
-    const outageContext = toRunContext(found, given, this.#parts.meta());
+    const outageContext = toRunContext(found, given);
     const { task, execution } = found;
     if (execution === undefined) {
       const mustWait =
         this.#requeueBehindEarlierRun(found) ||
         this.#endStaleRunsFirst(found, outageContext) ||
-        this.#awaitsUpstreamMisfire(found, given.nowMs);
+        (found.opensRun && this.#awaitsUpstreamMisfire(found, given.nowMs));
       if (!mustWait) this.#execute(found, admit(found, this.#view, outageContext), outageContext);
       return;
     }
@@ -109,7 +102,7 @@ export class Claimer {
     const { router, pending } = this.#parts;
     const due = this.#prepare({ position, key: router.initialKey(task.definition, null) }, task, given);
     if (due !== null) {
-      const context = toRunContext(due, given, this.#parts.meta());
+      const context = toRunContext(due, given);
       const admission = admit(due, this.#view, context);
       if (admission.kind !== 'wait' && admission.kind !== 'wait-at-gate' && admission.kind !== 'park')
         this.#execute(due, admission, context);
@@ -125,15 +118,16 @@ export class Claimer {
     if (task?.state !== 'scheduled' || pending.has(queued.position)) return null;
     const { definition } = task;
     if (this.#excluded !== null && (this.#excluded.has(taskId) || definition.delivery === 'at_most_once')) return null;
-    const execution = run === null ? undefined : this.#options.projection.entities.execution(taskId, run);
+    const { entities } = this.#options.projection;
+    const execution = run === null ? undefined : entities.execution(taskId, run);
     if (run !== null && (execution === undefined || awaitsUpstream(execution))) return null;
     const { app, job } = destinationOf(definition);
-    const found = { task, execution, app, job };
+    const found = { task, execution, app, job, meta: entities.meta() };
     const correction = this.#decideCorrection(found, context);
     if (correction !== null) return this.#propose(queued.position, correction, task, execution);
     if (app !== null && hasLargeBody(task)) polls?.closeReservedPolls(app);
     const due = this.#describe(queued, found, context.nowMs);
-    const needsWorker = app !== null && due.hold === null && !opensRun(due);
+    const needsWorker = app !== null && due.hold === null && !due.opensRun;
     if (!needsWorker || workers.of(app) > 0 || workers.isPolling(app)) return due;
     if (this.#awaitsReconnection(due, context.nowMs)) return null;
     // This may open the app's circuit breaker, which is one of the facts.
@@ -142,28 +136,34 @@ export class Claimer {
   }
 
   /** Returns what must be in the log before the evaluation: the end of a replaced retry, a due time or job settings. */
-  #decideCorrection({ task, execution, app }: FoundRun, context: EvaluationContext): LogDecision | null {
+  #decideCorrection({ task, execution, app, meta }: FoundRun, context: EvaluationContext): LogDecision | null {
     if (execution !== undefined)
       return isReplacedRetry(task, execution) ? decideReplacedRetry(task, execution, context) : null;
-    const meta = this.#options.projection.entities.meta();
     const replanned = replanAfterForwardStep(task, meta, context.planner) ?? replanStaleDueTime(task, meta, context);
-    return replanned ?? decideJobSettings(task, app, this.#parts.polls);
+    return replanned ?? (app === null ? null : decideJobSettings(task, app, this.#parts.polls));
   }
 
   /** Collects the facts that `admit` needs. It proposes nothing and moves no run. */
-  #describe({ position, key }: QueuedRun, { task: stored, execution, app, job }: FoundRun, nowMs: number): DueRun {
+  #describe(
+    { position, key }: QueuedRun,
+    { task: stored, execution, app, job, meta }: FoundRun,
+    nowMs: number,
+  ): DueRun {
     const { health, holds, router, retries } = this.#parts;
-    const meta = this.#options.projection.entities.meta();
     const { definition } = stored;
     const jobType = app === null ? null : router.jobTypeOf(definition);
     const hold = app === null ? job && holds.holdOfEndpointJob(job, nowMs) : holds.holdOf(app, jobType, nowMs);
     const task = restrictToCurrentSchedule(stored);
-    const resumedAtMs = jobsResumedAtMs(meta, job?.app ?? app);
-    const facts = { task, execution, app, isOnSchedule: false, resumedAtMs };
+    const receiver = job?.app ?? app;
+    const resumedAtMs = receiver === null ? 0 : jobsResumedAtMs(meta, receiver);
+    const opensRun = execution === undefined && definition.after !== undefined;
+    const facts = { task, execution, app, isOnSchedule: false, resumedAtMs, opensRun };
     const queued = { position: withGroup(position, definition), key, ...facts };
-    // The released run meets the target, so only a pause holds its due time back.
-    if (opensRun(queued))
-      return { ...queued, hold: hold?.reason === 'paused' ? hold : null, breaker: null, isTrial: false };
+    if (opensRun) {
+      // The released run meets the target, so only a pause holds its due time back.
+      const jobPauses = listPausesOfJob(meta.jobPausePeriods ?? [], receiver, job?.name ?? null);
+      return { ...queued, jobPauses, hold: hold?.reason === 'paused' ? hold : null, breaker: null, isTrial: false };
+    }
     const breaker = hold === null ? health.breakerOf(definition) : null;
     return { ...queued, hold, breaker, isTrial: breaker !== null && retries.isTrial(position) };
   }
@@ -377,12 +377,8 @@ export class Claimer {
 }
 
 /** Adds what has held the run back: a pause of its job type, or the outage of its target. */
-function toRunContext({ task, app, breaker }: DueRun, given: EvaluationContext, meta: StateMeta): EvaluationContext {
-  let context = given;
-  if (meta.jobPausePeriods !== undefined && isInherited(task.definition.schedule)) {
-    const { job } = destinationOf(task.definition);
-    context = { ...given, jobPauses: listPausesOfJob(meta.jobPausePeriods, job?.app ?? app, job?.name ?? null) };
-  }
+function toRunContext({ jobPauses, breaker }: DueRun, context: EvaluationContext): EvaluationContext {
+  if (jobPauses !== undefined) return { ...context, jobPauses };
   return breaker === null ? context : { ...context, waitedSinceMs: context.nowMs, awaySinceMs: breaker.sinceMs };
 }
 
