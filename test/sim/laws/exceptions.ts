@@ -12,9 +12,28 @@ interface Exception {
 
 export const EXCEPTIONS = {
   retentionInBackground: { page: 'backups.md', quote: 'xcron deletes old data in the background.' },
+  successRearmsAlert: { page: 'alerts.md', quote: 'It can alert again after a run has succeeded' },
   updateRearmsAlert: {
     page: 'alerts.md',
     quote: 'It can alert again after a run has succeeded, or after you have updated the task.',
+  },
+  resumeRestartsHour: { page: 'alerts.md', quote: 'The hour starts again when you update or resume the task' },
+  deadlineAppliesAtOnce: {
+    page: 'failures.md',
+    quote: "If the task's `give_up_after` passes first, the run fails as `given_up` at that time.",
+  },
+  startDeadlineAppliesAtOnce: {
+    page: 'schedules.md',
+    quote: 'a run that is due at 9:00 and has not started by 9:05 is not sent.',
+  },
+  skippedOrCancelled: {
+    page: 'schedules.md',
+    quote: 'Keep `overlap: allow`, because any other overlap policy skips or cancels all but one of them.',
+  },
+  releasedRunIsSkippedEarly: {
+    page: 'dependencies.md',
+    quote:
+      'a released run that still waits for a [limit](limits.md) or a busy target is skipped when the next one is released.',
   },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
   intervalFromCreation: {
@@ -71,7 +90,9 @@ export const OPEN_FAULTS = {
   automaticTimeoutIsShortened: 'Unrelated settings cut the automatic timeout of a first attempt to 30 seconds.',
   automaticTimeoutIsHidden:
     'A task shows `timeout: 30s` for its automatic timeout, and writing that value replaces it.',
-  respellingDropsRuns: 'Another spelling of a schedule counts as a new schedule, so overdue runs vanish.',
+  respellingIsNewSchedule:
+    'Another spelling of a schedule counts as a new one: overdue runs vanish, and a backfill is refused.',
+  dryBackfillOfPausedTask: 'The dry run of a backfill counts the runs of a paused task, which refuses the backfill.',
 };
 
 export type ExceptionName = keyof typeof EXCEPTIONS | keyof typeof OPEN_FAULTS;

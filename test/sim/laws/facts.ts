@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { Execution } from '../../../src/client/responses.ts';
+import { isExcused } from './exceptions.ts';
 import { omitFields } from './fields.ts';
 import type { Play } from './play.ts';
 import { toTimestamp } from './world/api.ts';
@@ -19,6 +20,9 @@ export interface Fact {
   readonly nominalAtMs?: number;
 }
 
+/** Whether an exception covers a fact. `all` has the facts of both worlds. */
+export type Excuse = (fact: Fact, all: readonly Fact[]) => boolean;
+
 /** A variation can delay a run by an election or a few turns. Every policy acts on a larger scale. */
 const TOLERANCE_MS = 15_000;
 const LISTED_DIFFERENCES_MAX = 5;
@@ -31,8 +35,12 @@ export async function collectFacts(play: Play): Promise<Fact[]> {
     const text = `for ${nominalAt}: ${status ?? 'no response'}`;
     facts.push({ kind: 'call', key, text, atMs, nominalAtMs: Date.parse(nominalAt) });
   }
-  for (const { atMs, body } of alerts)
-    facts.push({ kind: 'alert', key: body.task?.key ?? '', text: `${body.type}${formatBlocker(body)}`, atMs });
+  for (const { atMs, body } of alerts) {
+    const alert: Fact = { kind: 'alert', key: body.task?.key ?? '', text: formatAlert(body), atMs };
+    // Runs that are sent together end in any order, and each success among their failures rearms the alert.
+    const isRepeated = isFailureAlert(alert) && facts.some((fact) => isSameFact(fact, alert));
+    if (!isExcused('successRearmsAlert', isRepeated)) facts.push(alert);
+  }
   for (const key of play.keys) facts.push(...(await collectTaskFacts(play, key)));
   return facts;
 }
@@ -47,12 +55,20 @@ async function collectTaskFacts(play: Play, key: string): Promise<Fact[]> {
   return [
     { kind: 'state', key, text: task.state },
     { kind: 'health', key, text: `${task.health}${formatBlocker(task.health_cause)}${next}` },
-    { kind: 'report', key, text: JSON.stringify(columns) },
+    ...Object.entries(columns).map(([column, count]): Fact => ({ kind: 'report', key, text: `${column} ${count}` })),
   ];
 }
 
 const formatBlocker = (cause?: Pick<Alert, 'upstream'> | null): string =>
   cause?.upstream ? ' (blocked by its upstream task)' : '';
+
+const formatAlert = (alert: Alert): string =>
+  `${alert.type}${alert.retrying ? ' (retrying)' : ''}${formatBlocker(alert)}`;
+
+export const isFailureAlert = ({ kind, text }: Fact): boolean => kind === 'alert' && text !== 'execution.succeeded';
+
+export const isReportOf = ({ kind, text }: Fact, ...columns: string[]): boolean =>
+  kind === 'report' && columns.some((column) => text.startsWith(column));
 
 const formatFact = ({ kind, key, text, atMs }: Fact): string =>
   [kind, key, text, atMs === undefined ? '' : `at ${toTimestamp(atMs)}`].filter((part) => part !== '').join(' ');
@@ -64,10 +80,16 @@ const isSameFact = (one: Fact, other: Fact): boolean =>
   Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= TOLERANCE_MS;
 
 /** In the message, `-` marks a fact of only the first world, and `+` one of only the second. */
-export function assertSameFacts(first: readonly Fact[], second: readonly Fact[]): void {
+export function assertSameFacts(
+  first: readonly Fact[],
+  second: readonly Fact[],
+  mayDiffer: Excuse = () => false,
+): void {
+  const all = [...first, ...second];
+  const mustAgree = (fact: Fact): boolean => !mayDiffer(fact, all);
   const onlyInFirst: Fact[] = [];
-  const onlyInSecond = [...second];
-  for (const fact of first) {
+  const onlyInSecond = second.filter(mustAgree);
+  for (const fact of first.filter(mustAgree)) {
     const index = onlyInSecond.findIndex((other) => isSameFact(fact, other));
     if (index === -1) onlyInFirst.push(fact);
     else onlyInSecond.splice(index, 1);

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import type fc from 'fast-check';
 import type { Task } from '../../../src/client/responses.ts';
 import { type ExceptionName, isExcused } from './exceptions.ts';
-import { assertSameFacts, collectFacts, describeWorld, type Fact } from './facts.ts';
+import { assertSameFacts, collectFacts, describeWorld, type Excuse, type Fact } from './facts.ts';
 import { Play, type Variation } from './play.ts';
 import type { Key, Scenario } from './scenario.ts';
 import { findRefusal, type Reply } from './world/api.ts';
@@ -52,13 +52,8 @@ export class Trial {
   }
 
   /** Plays the scenario without and with the variation, and compares the facts, except those that `mayDiffer`. */
-  async assertNoEffect(variation: Variation, mayDiffer: (fact: Fact) => boolean = () => false): Promise<void> {
-    const plain = await this.observe({});
-    const varied = await this.observe(variation);
-    assertSameFacts(
-      plain.filter((fact) => !mayDiffer(fact)),
-      varied.filter((fact) => !mayDiffer(fact)),
-    );
+  async assertNoEffect(variation: Variation, mayDiffer?: Excuse): Promise<void> {
+    assertSameFacts(await this.observe({}), await this.observe(variation), mayDiffer);
   }
 
   /** Ends the case without a verdict if the exception applies. */

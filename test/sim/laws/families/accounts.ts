@@ -9,6 +9,7 @@ import { isActive, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
 import { hasStep, usesField, withoutSteps } from '../scenario.ts';
 import { isAccepted, type Page, toTimestamp } from '../world/api.ts';
+import type { Call } from '../world/targets.ts';
 
 async function checkReport(play: Play, key: string): Promise<void> {
   const report = await play.readReport(key);
@@ -16,7 +17,10 @@ async function checkReport(play: Play, key: string): Promise<void> {
   if (report === null || task === null) return;
   const check = (holds: boolean, problem: string): void =>
     assert.ok(holds, `${key} ${problem}, but its report is ${JSON.stringify(report)}`);
-  const calls = play.world.targets.calls.filter((call) => call.key === key);
+  // The report counts a run that was brought forward only from its nominal time.
+  const isCounted = ({ nominalAt }: Call): boolean =>
+    !isExcused('movedRunKeepsNominalTime', Date.parse(nominalAt) > play.world.nowMs);
+  const calls = play.world.targets.calls.filter((call) => call.key === key && isCounted(call));
   const sent = new Set(calls.map(({ nominalAt }) => nominalAt));
   const succeeded = new Set(calls.filter(({ status }) => status === 200).map(({ nominalAt }) => nominalAt));
   check(report.due >= sent.size, `was sent for ${sent.size} due times`);

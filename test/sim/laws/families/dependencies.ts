@@ -5,11 +5,11 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts, type Fact } from '../facts.ts';
+import { assertSameFacts, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
 import { omitFields, pickFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
-import { PLAIN_TASK, type Scenario, type Step, usesField, withoutSteps } from '../scenario.ts';
+import { hasStep, PLAIN_TASK, type Scenario, type Step, usesField, withoutSteps } from '../scenario.ts';
 import { pathOf } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import type { Call } from '../world/targets.ts';
@@ -25,11 +25,20 @@ const wasLate = (facts: readonly Fact[], upstreamKey: string): boolean =>
 const withoutBackfills = (scenario: Scenario): Scenario =>
   isExcused('backfillNeedsUpstream') ? withoutSteps(scenario, 'backfill') : scenario;
 
+/** A plain task skips its older runs only when it gets a slot, so until then its report has them as pending. */
+const isEarlySkip = (scenario: Scenario, fact: Fact): boolean =>
+  isExcused('releasedRunIsSkippedEarly', usesField(scenario, 'limit') && isReportOf(fact, 'missed', 'pending'));
+
+/** A cancelled run counts toward `max_runs`, and a skipped one does not. A plain task cancels where a dependent one skips. */
+const countsReplacedMisfires = (scenario: Scenario): boolean =>
+  usesField(scenario, 'max_runs') && usesField(scenario, 'misfire', 'all') && usesField(scenario, 'overlap', 'replace');
+
 /** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
 const doneUpstream: Law<'once' | 'daily'> = {
   choices: fc.constantFrom('once', 'daily'),
   narrow: withoutBackfills,
   async check(trial, frequency) {
+    trial.excuseIf('skippedOrCancelled', countsReplacedMisfires(trial.scenario));
     const start = new Date(trial.scenario.startDate);
     const days = frequency === 'daily' ? '* *' : `${start.getUTCDate()} ${start.getUTCMonth() + 1}`;
     const upstream = { schedule: `0 0 ${days} *`, misfire: 'all', callback: callbackOf(UPSTREAM_KEY) };
@@ -42,7 +51,7 @@ const doneUpstream: Law<'once' | 'daily'> = {
       'startDeadlineFromUpstream',
       usesField(trial.scenario, 'start_within') && wasLate(plain, UPSTREAM_KEY),
     );
-    assertSameFacts(plain, await trial.observe({ prepare, define }));
+    assertSameFacts(plain, await trial.observe({ prepare, define }), (fact) => isEarlySkip(trial.scenario, fact));
   },
 };
 
@@ -71,16 +80,24 @@ function toTwins(scenario: Scenario): Scenario {
 const inheritedTwin: Law = {
   narrow: toTwins,
   async check(trial) {
+    const { scenario } = trial;
+    trial.excuseIf('skippedOrCancelled', countsReplacedMisfires(scenario));
     const alone = await trial.observe({ define: (task) => omitFields(task, ['after']) });
-    trial.excuseIf('startDeadlineFromUpstream', usesField(trial.scenario, 'start_within') && wasLate(alone, 'a'));
+    trial.excuseIf('startDeadlineFromUpstream', usesField(scenario, 'start_within') && wasLate(alone, 'a'));
     const inheriting = await trial.observe({
       define: (task, key) => (key === 'b' ? omitFields(task, ['schedule', ...SCHEDULE_FIELDS]) : task),
     });
-    const isOfBlock = ({ text }: Fact): boolean =>
-      isExcused('skippedUpstreamBlocks', text.includes('blocked by its upstream task'));
-    const isBlocked = inheriting.some((fact) => fact.kind === 'health' && isOfBlock(fact));
-    const mustAgree = (fact: Fact): boolean => !isOfBlock(fact) && !(isBlocked && fact.kind === 'health');
-    assertSameFacts(alone.filter(mustAgree), inheriting.filter(mustAgree));
+    // After downtime, the upstream task may skip even its latest time. That run of `b` is blocked until the next is due.
+    const mayBeBlocked = usesField(scenario, 'misfire', 'skip') && hasStep(scenario, 'downtime', 'cluster-pause');
+    const isEffectOfBlock = (fact: Fact): boolean =>
+      fact.kind === 'health' || isFailureAlert(fact) || isReportOf(fact, 'missed', 'pending', 'failed');
+    assertSameFacts(
+      alone,
+      inheriting,
+      (fact) =>
+        isEarlySkip(scenario, fact) ||
+        isExcused('skippedUpstreamBlocks', mayBeBlocked && fact.key === 'b' && isEffectOfBlock(fact)),
+    );
   },
 };
 

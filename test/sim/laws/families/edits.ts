@@ -7,11 +7,11 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Calendar, Task } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
-import type { Fact } from '../facts.ts';
+import { type Excuse, type Fact, isFailureAlert } from '../facts.ts';
 import { anyField, DISTANT_DATE, FIELDS, type Fields, omitFields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
-import { usesField } from '../scenario.ts';
+import { hasStep, usesField } from '../scenario.ts';
 import { type Definition, isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import { APP } from '../world/worker.ts';
@@ -20,8 +20,9 @@ import { APP } from '../world/worker.ts';
 const definitionOf = (task: Task): Definition =>
   pickFields({ ...task }, ['schedule', 'callback', 'after', ...Object.keys(FIELDS)]);
 
-const isRearmedAlert = ({ kind, text }: Fact): boolean =>
-  isExcused('updateRearmsAlert', kind === 'alert' && text !== 'execution.succeeded');
+const isRearmedAlert = (fact: Fact): boolean => isExcused('updateRearmsAlert', isFailureAlert(fact));
+
+const hasOverdueTime = (play: Play, task: Task): boolean => Date.parse(task.next_at ?? '') <= play.world.nowMs;
 
 /** These writes must not count as an update at all. */
 const REPEATED_WRITES = {
@@ -56,8 +57,8 @@ const HARMLESS_UPDATES = {
   ),
   respell: forActiveTasks(async (play, key, task) => {
     const { schedule, respelled } = play.cadence;
-    if (isExcused('respellingDropsRuns', Date.parse(task.next_at ?? '') <= play.world.nowMs || task.state === 'paused'))
-      return;
+    const dependsOnPast = hasOverdueTime(play, task) || task.state === 'paused' || hasStep(play.scenario, 'backfill');
+    if (isExcused('respellingIsNewSchedule', dependsOnPast)) return;
     if (task.schedule === schedule) await play.ask('PATCH', pathOf(key), { schedule: respelled });
     if (task.schedule === respelled) await play.ask('PATCH', pathOf(key), { schedule });
   }),
@@ -86,6 +87,9 @@ const editUndone: Law<Fields> = {
     trial.excuseIf('automaticTimeoutIsHidden', name === 'timeout');
     trial.excuseIf('intervalAnchor', name === 'starts_at' && trial.scenario.cadence === 'interval');
     const betweenSteps = forActiveTasks(async (play, key, task) => {
+      const hasLateRun = task.open_executions > 0 || hasOverdueTime(play, task);
+      if (isExcused('deadlineAppliesAtOnce', name === 'give_up_after' && hasLateRun)) return;
+      if (isExcused('startDeadlineAppliesAtOnce', name === 'start_within' && hasLateRun)) return;
       const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
       if (isAccepted(edit))
         assertAccepted(await play.ask('PATCH', pathOf(key), { [name]: definitionOf(task)[name] }), 'the undo');
@@ -118,6 +122,8 @@ const ROUND_TRIPS = {
   },
 };
 
+const isAlertAfterAnHour = ({ kind, text }: Fact): boolean => kind === 'alert' && /retrying|blocked/.test(text);
+
 /** A pause or a restart that ends at once changes nothing. */
 const roundTrip: Law<keyof typeof ROUND_TRIPS> = {
   choices: fc.constantFrom(...namesOf(ROUND_TRIPS)),
@@ -127,7 +133,10 @@ const roundTrip: Law<keyof typeof ROUND_TRIPS> = {
     trial.excuseIf('rateAfterRestart', trip === 'restart' && usesField(scenario, 'limit', 'slow'));
     // Runs that wait for a limit are late, and have not started.
     trial.excuseIf('misfireAfterDowntime', isDowntime && usesField(scenario, 'limit'));
-    return trial.assertNoEffect({ betweenSteps: ROUND_TRIPS[trip] });
+    // A task alerts only once, so a later hour also changes which of its failures alerts.
+    const isRestartedHour: Excuse = (fact, all) =>
+      isExcused('resumeRestartsHour', trip === 'task-pause' && isFailureAlert(fact) && all.some(isAlertAfterAnHour));
+    return trial.assertNoEffect({ betweenSteps: ROUND_TRIPS[trip] }, isRestartedHour);
   },
 };
 

@@ -49,6 +49,7 @@ export interface Call {
 export interface Alert {
   readonly type: string;
   readonly task?: { readonly key: string };
+  readonly retrying?: boolean;
   readonly upstream?: unknown;
 }
 
