@@ -35,6 +35,7 @@ export const EXCEPTIONS = {
     quote:
       'a released run that still waits for a [limit](limits.md) or a busy target is skipped when the next one is released.',
   },
+  dryBackfillOnlyCounts: { page: 'http-api.md', quote: 'Only count the due times, without running them.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
   intervalFromCreation: {
     page: 'schedules.md',
@@ -51,8 +52,10 @@ export const EXCEPTIONS = {
     page: 'backups.md',
     quote: 'A changed limit also applies to the data that is already stored.',
   },
-  movedRunKeepsNominalTime: { page: 'schedules.md', quote: 'A moved run keeps its local time and its [nominal time]' },
-  jitterDelaysRun: { page: 'schedules.md', quote: 'each task runs up to five minutes after its scheduled time' },
+  reportCountsNominalTime: {
+    page: 'monitoring.md',
+    quote: 'Each occurrence counts once, on the day of its [nominal time]',
+  },
   startDeadlineFromUpstream: {
     page: 'schedules.md',
     quote: "the deadline counts from the due time or the upstream task's success, whichever is later.",
@@ -92,7 +95,6 @@ export const OPEN_FAULTS = {
     'A task shows `timeout: 30s` for its automatic timeout, and writing that value replaces it.',
   respellingIsNewSchedule:
     'Another spelling of a schedule counts as a new one: overdue runs vanish, and a backfill is refused.',
-  dryBackfillOfPausedTask: 'The dry run of a backfill counts the runs of a paused task, which refuses the backfill.',
 };
 
 export type ExceptionName = keyof typeof EXCEPTIONS | keyof typeof OPEN_FAULTS;

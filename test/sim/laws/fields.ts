@@ -2,6 +2,8 @@
  * The generators of the task fields. Each field has one row, and a test refuses a field without one. Choose values that
  * a scenario reaches: it lasts about ten periods of its schedule, and a period is between five minutes and two days.
  *
+ * Durations are odd on purpose. A deadline that falls on a due time races with that run, and either may win.
+ *
  * A value can be relative to the scenario's start: `+2.5p` is the instant 2.5 periods later, and `+1d` is the next date.
  * The node decides which fields may be combined. `Play` drops those that it refuses.
  */
@@ -28,7 +30,7 @@ export type Fields = Readonly<Partial<Record<GeneratedField, unknown>>>;
 /** The named limits that every world has. */
 export const LIMITS = {
   single: { concurrency: 1 },
-  slow: { rate: '2/h' },
+  slow: { rate: '1/1811s' },
   wide: { concurrency: 1_000 },
   fast: { rate: '1000/s' },
 };
@@ -53,15 +55,15 @@ export const FIELDS: Record<GeneratedField, FieldGenerator> = {
   starts_at: { values: ['+1.6p'], neutral: ['2020-01-01T00:00:00Z'], weight: 1 },
   ends_at: { values: ['+2.7p', '+9.7p'], neutral: ['2037-01-01T00:00:00Z'] },
   max_runs: { values: [2, 5], neutral: [100_000] },
-  give_up_after: { values: ['11m', '5h'], neutral: [] },
-  start_within: { values: ['4m', '5h'], neutral: [] },
+  give_up_after: { values: ['11m', '293m'], neutral: [] },
+  start_within: { values: ['4m', '293m'], neutral: [] },
   limit: { values: ['single', 'slow'], neutral: ['wide', 'fast'] },
   except: { values: [['office'], ['+1d']], neutral: [['distant'], [DISTANT_DATE]], weight: 3 },
   otherwise: { values: ['previous_workday', 'next_workday'], neutral: ['skip'], weight: 3 },
   workdays: { values: ['sun-thu'], neutral: [], weight: 1 },
   jitter: { values: ['3m', '2h'], neutral: [] },
   signature: { values: ['api'], neutral: ['api'], weight: 1 },
-  expect: { values: [{ within: '25m' }, { succeeded_by: '07:10' }], neutral: [] },
+  expect: { values: [{ within: '27m' }, { succeeded_by: '07:12' }], neutral: [] },
   on_failure: { values: [{ url: ALERTS_URL }, { url: ALERTS_URL, recovered: true }], neutral: [], weight: 8 },
   on_success: { values: [{ url: ALERTS_URL }], neutral: [], weight: 1 },
   completion: { values: ['report'], neutral: ['response'], weight: 1 },

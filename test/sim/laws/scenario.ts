@@ -3,7 +3,7 @@
  * an operator, the targets and the machine take. `play.ts` plays it, and a law plays it twice.
  */
 import fc from 'fast-check';
-import { anyField, anyFields, type Fields } from './fields.ts';
+import { anyField, anyFields, type Fields, omitFields } from './fields.ts';
 import { BEHAVIOURS, type Behaviour } from './world/targets.ts';
 
 const MINUTE_MS = 60_000;
@@ -109,6 +109,20 @@ export const isTaskAction = ({ action }: Step): boolean =>
 
 export const hasStep = ({ steps }: Scenario, ...actions: Step['action'][]): boolean =>
   steps.some(({ action }) => actions.includes(action));
+
+export function withoutFields(scenario: Scenario, ...names: string[]): Scenario {
+  const strip = <T extends { readonly fields: Fields }>(part: T): T => ({
+    ...part,
+    fields: omitFields(part.fields, names),
+  });
+  const { a, b, steps } = scenario;
+  return {
+    ...scenario,
+    a: strip(a),
+    b: b && strip(b),
+    steps: steps.map((step) => (step.action === 'patch' ? strip(step) : step)),
+  };
+}
 
 export const withoutSteps = (scenario: Scenario, ...actions: Step['action'][]): Scenario => ({
   ...scenario,

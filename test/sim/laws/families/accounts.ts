@@ -7,7 +7,7 @@ import type { MissedRuns, Preview, Task } from '../../../../src/client/responses
 import { isExcused } from '../exceptions.ts';
 import { isActive, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
-import { hasStep, usesField, withoutSteps } from '../scenario.ts';
+import { hasStep, usesField, withoutFields, withoutSteps } from '../scenario.ts';
 import { isAccepted, type Page, toTimestamp } from '../world/api.ts';
 import type { Call } from '../world/targets.ts';
 
@@ -19,7 +19,7 @@ async function checkReport(play: Play, key: string): Promise<void> {
     assert.ok(holds, `${key} ${problem}, but its report is ${JSON.stringify(report)}`);
   // The report counts a run that was brought forward only from its nominal time.
   const isCounted = ({ nominalAt }: Call): boolean =>
-    !isExcused('movedRunKeepsNominalTime', Date.parse(nominalAt) > play.world.nowMs);
+    !isExcused('reportCountsNominalTime', Date.parse(nominalAt) > play.world.nowMs);
   const calls = play.world.targets.calls.filter((call) => call.key === key && isCounted(call));
   const sent = new Set(calls.map(({ nominalAt }) => nominalAt));
   const succeeded = new Set(calls.filter(({ status }) => status === 200).map(({ nominalAt }) => nominalAt));
@@ -55,10 +55,12 @@ const PREVIEWED_MAX = 100;
 
 /** The report has as many due times as the preview announced, if the history keeps the schedule. */
 const asPreviewed: Law = {
-  narrow: (scenario) => withoutSteps(scenario, 'patch', 'reschedule', 'put', 'cancel', 'add-holiday', 'backfill'),
+  narrow(scenario) {
+    // A preview cannot know which due times will be skipped, and those do not count toward the limit.
+    const unlimited = isExcused('maxRunsCompletes') ? withoutFields(scenario, 'max_runs') : scenario;
+    return withoutSteps(unlimited, 'patch', 'reschedule', 'put', 'cancel', 'add-holiday', 'backfill');
+  },
   check(trial) {
-    // A preview cannot know which runs will be skipped, and those do not count.
-    trial.excuseIf('maxRunsCompletes', usesField(trial.scenario, 'max_runs'));
     const previews = new Map<string, Preview['next']>();
     const write: Variation['write'] = async (play, method, path, body) => {
       const reply = await play.ask<Task>(method, path, body);
@@ -76,11 +78,9 @@ const asPreviewed: Law = {
         const due = runs.filter(({ at }) => hasPassed(at)).length;
         if (report === null || due === PREVIEWED_MAX) continue;
         // The report counts a run from its nominal time, which can lie on the other side of the present.
-        const isShifted =
-          isExcused('jitterDelaysRun', usesField(play.scenario, 'jitter')) ||
-          isExcused('movedRunKeepsNominalTime', usesField(play.scenario, 'otherwise'));
+        const isShifted = usesField(play.scenario, 'jitter') || usesField(play.scenario, 'otherwise');
         assert.ok(
-          Math.abs(report.due - due) <= (isShifted ? 1 : 0),
+          Math.abs(report.due - due) <= (isExcused('reportCountsNominalTime', isShifted) ? 1 : 0),
           `${key} had ${due} due times in its preview, but its report is ${JSON.stringify(report)}`,
         );
       }

@@ -36,7 +36,7 @@ const dryRun: Law<Place> = {
         assert.ok(!isAccepted(dry) || play.world.appliedIndex === indexBefore, `a dry ${method} ${path} writes`);
         const real = await play.ask(method, path, body);
         const isRefusedAsPaused = path.endsWith('/backfill') && findRefusal(real)?.code === 'task_paused';
-        if (isExcused('dryBackfillOfPausedTask', isRefusedAsPaused)) return real;
+        if (isExcused('dryBackfillOnlyCounts', isRefusedAsPaused)) return real;
         for (const name of isAccepted(dry) ? PREDICTIONS : [])
           assert.deepEqual(
             readMember(real, name),

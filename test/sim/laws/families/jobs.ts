@@ -4,9 +4,8 @@
  */
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts } from '../facts.ts';
-import { omitFields } from '../fields.ts';
 import type { Law } from '../law.ts';
-import { type Scenario, type Step, type TaskPlan, withoutSteps } from '../scenario.ts';
+import { type Scenario, type Step, type TaskPlan, withoutFields, withoutSteps } from '../scenario.ts';
 import type { Behaviour } from '../world/targets.ts';
 
 /** The fields that only jobs have, or only callbacks. A job's `name` is its type. */
@@ -21,14 +20,11 @@ function toSharedBehaviour(target: Behaviour): Behaviour {
 const toCallback = <Plan extends TaskPlan>(plan: Plan): Plan => ({
   ...plan,
   isJob: false,
-  fields: omitFields(plan.fields, UNSHARED_FIELDS),
   target: toSharedBehaviour(plan.target),
 });
 
-function toSharedStep(step: Step): Step {
-  if (step.action === 'change-target') return { ...step, target: toSharedBehaviour(step.target) };
-  return step.action === 'patch' ? { ...step, fields: omitFields(step.fields, UNSHARED_FIELDS) } : step;
-}
+const toSharedStep = (step: Step): Step =>
+  step.action === 'change-target' ? { ...step, target: toSharedBehaviour(step.target) } : step;
 
 const toJobs = ({ a, b, ...rest }: Scenario): Scenario => ({
   ...rest,
@@ -38,12 +34,10 @@ const toJobs = ({ a, b, ...rest }: Scenario): Scenario => ({
 
 /** A job behaves like a callback. */
 const jobLikeCallback: Law = {
-  narrow: (scenario) => ({
-    ...scenario,
-    a: toCallback(scenario.a),
-    b: scenario.b && toCallback(scenario.b),
-    steps: withoutSteps(scenario, 'job-pause').steps.map(toSharedStep),
-  }),
+  narrow(scenario) {
+    const { a, b, steps } = withoutFields(withoutSteps(scenario, 'job-pause'), ...UNSHARED_FIELDS);
+    return { ...scenario, a: toCallback(a), b: b && toCallback(b), steps: steps.map(toSharedStep) };
+  },
   check: async (trial) => assertSameFacts(await trial.observe({}), await trial.observe({}, toJobs(trial.scenario))),
 };
 
