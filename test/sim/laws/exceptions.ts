@@ -60,6 +60,7 @@ export const EXCEPTIONS = {
     page: 'schedules.md',
     quote: "the deadline counts from the due time or the upstream task's success, whichever is later.",
   },
+  pausedUpstreamBlocks: { page: 'dependencies.md', quote: '| Is paused | Is blocked, with the cause `paused` |' },
   skippedUpstreamBlocks: {
     page: 'dependencies.md',
     quote: '| Skips the occurrence | Is blocked, with the cause `missed` |',

@@ -101,6 +101,9 @@ const editUndone: Law<Fields> = {
 const ROUND_TRIPS = {
   'task-pause': forActiveTasks(async (play, key, { state }) => {
     if (state === 'paused') return;
+    // A blocked run is skipped at once if a later one is open.
+    const dependent = key === 'a' ? await play.readTask('b') : null;
+    if (isExcused('pausedUpstreamBlocks', (dependent?.open_executions ?? 0) > 1)) return;
     await play.ask('POST', `${pathOf(key)}/pause`);
     assertAccepted(await play.ask('POST', `${pathOf(key)}/resume`), 'the resume');
   }),
