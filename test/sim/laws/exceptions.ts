@@ -33,7 +33,7 @@ export const EXCEPTIONS = {
   releasedRunIsSkippedEarly: {
     page: 'dependencies.md',
     quote:
-      'a released run that still waits for a [limit](limits.md) or a busy target is skipped when the next one is released.',
+      'a released run that has been waiting for a [limit](limits.md) or a busy target gives way when the next one is released',
   },
   dryBackfillOnlyCounts: { page: 'http-api.md', quote: 'Only count the due times, without running them.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
@@ -63,7 +63,7 @@ export const EXCEPTIONS = {
   pausedUpstreamBlocks: { page: 'dependencies.md', quote: '| Is paused | Is blocked, with the cause `paused` |' },
   skippedUpstreamBlocks: {
     page: 'dependencies.md',
-    quote: '| Skips the occurrence | Is blocked, with the cause `missed` |',
+    quote: 'If the upstream task skips even the newest time, that time gets a blocked run, which you can repair.',
   },
   backfillNeedsUpstream: {
     page: 'dependencies.md',

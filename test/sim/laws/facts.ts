@@ -25,6 +25,8 @@ export type Excuse = (fact: Fact, all: readonly Fact[]) => boolean;
 
 /** A variation can delay a run by an election or a few turns. Every policy acts on a larger scale. */
 const TOLERANCE_MS = 15_000;
+/** Calls that start within this time of each other can end in either order. */
+const RACE_MS = 100;
 const LISTED_DIFFERENCES_MAX = 5;
 const LISTED_RUNS_MAX = 30;
 
@@ -35,12 +37,8 @@ export async function collectFacts(play: Play): Promise<Fact[]> {
     const text = `for ${nominalAt}: ${status ?? 'no response'}`;
     facts.push({ kind: 'call', key, text, atMs, nominalAtMs: Date.parse(nominalAt) });
   }
-  for (const { atMs, body } of alerts) {
-    const alert: Fact = { kind: 'alert', key: body.task?.key ?? '', text: formatAlert(body), atMs };
-    // Runs that are sent together end in any order, and each success among their failures rearms the alert.
-    const isRepeated = isFailureAlert(alert) && facts.some((fact) => isSameFact(fact, alert));
-    if (!isExcused('successRearmsAlert', isRepeated)) facts.push(alert);
-  }
+  for (const { atMs, body } of alerts)
+    facts.push({ kind: 'alert', key: body.task?.key ?? '', text: formatAlert(body), atMs });
   for (const key of play.keys) facts.push(...(await collectTaskFacts(play, key)));
   return facts;
 }
@@ -79,6 +77,18 @@ const isSameFact = (one: Fact, other: Fact): boolean =>
   one.text === other.text &&
   Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= TOLERANCE_MS;
 
+/** If a run fails while another one succeeds, their order decides whether this failure alerts, or the next one. */
+function followsRace(alert: Fact, all: readonly Fact[]): boolean {
+  if (!isFailureAlert(alert)) return false;
+  const calls = all.filter(
+    ({ kind, key, atMs = 0 }) => kind === 'call' && key === alert.key && atMs <= (alert.atMs ?? 0),
+  );
+  const successes = calls.filter(({ text }) => text.endsWith(': 200'));
+  const isRacing = (one: Fact, other: Fact): boolean =>
+    one.nominalAtMs !== other.nominalAtMs && Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= RACE_MS;
+  return calls.some((call) => !successes.includes(call) && successes.some((success) => isRacing(call, success)));
+}
+
 /** In the message, `-` marks a fact of only the first world, and `+` one of only the second. */
 export function assertSameFacts(
   first: readonly Fact[],
@@ -86,7 +96,8 @@ export function assertSameFacts(
   mayDiffer: Excuse = () => false,
 ): void {
   const all = [...first, ...second];
-  const mustAgree = (fact: Fact): boolean => !mayDiffer(fact, all);
+  const mustAgree = (fact: Fact): boolean =>
+    !mayDiffer(fact, all) && !isExcused('successRearmsAlert', followsRace(fact, all));
   const onlyInFirst: Fact[] = [];
   const onlyInSecond = second.filter(mustAgree);
   for (const fact of first.filter(mustAgree)) {

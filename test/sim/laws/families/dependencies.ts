@@ -26,19 +26,23 @@ const withoutBackfills = (scenario: Scenario): Scenario =>
   isExcused('backfillNeedsUpstream') ? withoutSteps(scenario, 'backfill') : scenario;
 
 /** A plain task skips its older runs only when it gets a slot, so until then its report has them as pending. */
-const isEarlySkip = (scenario: Scenario, fact: Fact): boolean =>
-  isExcused('releasedRunIsSkippedEarly', usesField(scenario, 'limit') && isReportOf(fact, 'missed', 'pending'));
+function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
+  const columns = ['pending', 'missed', ...(usesField(scenario, 'overlap') ? ['skipped'] : [])];
+  return isExcused('releasedRunIsSkippedEarly', usesField(scenario, 'limit') && isReportOf(fact, ...columns));
+}
 
-/** A cancelled run counts toward `max_runs`, and a skipped one does not. A plain task cancels where a dependent one skips. */
-const countsReplacedMisfires = (scenario: Scenario): boolean =>
-  usesField(scenario, 'max_runs') && usesField(scenario, 'misfire', 'all') && usesField(scenario, 'overlap', 'replace');
+/** The manual leaves open which of the missed runs survives the overlap policy, and how the others end. */
+const hasOverlappingMisfires = (scenario: Scenario): boolean =>
+  usesField(scenario, 'misfire', 'all') &&
+  usesField(scenario, 'overlap') &&
+  hasStep(scenario, 'downtime', 'cluster-pause', 'job-pause');
 
 /** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
 const doneUpstream: Law<'once' | 'daily'> = {
   choices: fc.constantFrom('once', 'daily'),
   narrow: withoutBackfills,
   async check(trial, frequency) {
-    trial.excuseIf('skippedOrCancelled', countsReplacedMisfires(trial.scenario));
+    trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
     const start = new Date(trial.scenario.startDate);
     const days = frequency === 'daily' ? '* *' : `${start.getUTCDate()} ${start.getUTCMonth() + 1}`;
     const upstream = { schedule: `0 0 ${days} *`, misfire: 'all', callback: callbackOf(UPSTREAM_KEY) };
@@ -81,7 +85,7 @@ const inheritedTwin: Law = {
   narrow: toTwins,
   async check(trial) {
     const { scenario } = trial;
-    trial.excuseIf('skippedOrCancelled', countsReplacedMisfires(scenario));
+    trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(scenario));
     const alone = await trial.observe({ define: (task) => omitFields(task, ['after']) });
     trial.excuseIf('startDeadlineFromUpstream', usesField(scenario, 'start_within') && wasLate(alone, 'a'));
     const inheriting = await trial.observe({

@@ -46,10 +46,15 @@ export class VirtualClock implements Clock {
   }
 
   /** Runs the events on the way, and then the timers that have become due. */
-  moveTo(atMs: number): void {
+  async moveTo(atMs: number): Promise<void> {
     this.#events.after(Math.max(0, atMs - this.nowMs()), () => {});
     while (this.nextEventAtMs <= Math.max(atMs, this.nowMs())) this.#events.step();
-    for (const timer of [...this.#timers]) if (timer.atMs <= atMs && this.#timers.delete(timer)) timer.run();
+    const due = [...this.#timers].filter((timer) => timer.atMs <= atMs).sort((one, other) => one.atMs - other.atMs);
+    for (const timer of due) {
+      if (this.#timers.delete(timer)) timer.run();
+      // A late timer must take effect before the next one. Otherwise a worker whose poll has just ended counts as gone.
+      if (timer.atMs < atMs) await this.drain();
+    }
   }
 
   /** Runs the turns and promises that need no time to pass. */

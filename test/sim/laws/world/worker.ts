@@ -14,7 +14,6 @@ export const jobFieldsOf = (key: string) => ({
 const OFFER = { take: 16, wait_ms: 25_000 };
 /** This worker sends no heartbeats, so even a slow job must end within the shortest lease of a scenario. */
 const JOB_DURATION_MAX_MS = 17_000;
-const RECONNECT_MS = 20;
 
 type PollResponse = ResponseOf<'pollReceiver'>;
 
@@ -42,10 +41,8 @@ export class Worker {
     while (!disconnected.aborted) {
       const reply = await this.#poll(OFFER);
       if (reply === null || disconnected.aborted) return;
-      // A poll gets a 503 if the world has skipped its deadline.
-      assert.ok(reply.status === 200 || reply.status === 503, reply.text);
-      if (reply.status === 200) for (const job of (reply.json as PollResponse).jobs) this.#run(job);
-      else await new Promise<void>((resolve) => this.#host.clock.after(RECONNECT_MS, resolve));
+      assert.equal(reply.status, 200, reply.text);
+      for (const job of (reply.json as PollResponse).jobs) this.#run(job);
     }
   }
 

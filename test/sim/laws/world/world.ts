@@ -143,7 +143,7 @@ export class World implements TargetHost {
     while (this.nowMs < untilMs) {
       await this.#drain();
       const idleUntilMs = await this.#findEndOfIdleTime(untilMs);
-      if (idleUntilMs > this.nowMs) await this.#skipTo(idleUntilMs);
+      if (idleUntilMs > this.nowMs) await this.clock.moveTo(idleUntilMs);
       await this.#step(untilMs);
       assert.deepEqual(this.#cluster.failures, []);
     }
@@ -168,18 +168,12 @@ export class World implements TargetHost {
     return wakeUpAtMs - BEFORE_WAKE_UP_MS;
   }
 
-  async #skipTo(atMs: number): Promise<void> {
-    this.clock.moveTo(atMs);
-    // The worker's poll has ended in the skipped time. It must poll again before the node takes it for gone.
-    if (this.#worker !== null) for (let drains = 0; drains < DRAINS_PER_REQUEST; drains += 1) await this.#drain();
-  }
-
   /** Moves to the next timer or event. */
   async #step(untilMs = Number.POSITIVE_INFINITY): Promise<void> {
     this.#steps += 1;
     if (this.#steps > STEPS_MAX) throw new TooExpensiveError(`over ${STEPS_MAX} steps at ${toTimestamp(this.nowMs)}`);
     await this.#drain();
-    this.clock.moveTo(Math.min(untilMs, this.clock.nextEventAtMs, this.clock.findNextTimerAtMs()));
+    await this.clock.moveTo(Math.min(untilMs, this.clock.nextEventAtMs, this.clock.findNextTimerAtMs()));
     await this.#drain();
   }
 
