@@ -47,9 +47,11 @@ export class CatchUpChecker implements InvariantChecker {
   afterDecision(): void {}
 
   /** Whether the task's own policies decide about a due time, although it inherits its schedule. */
-  #isOwnMatter({ definition, schedule }: ModelTask, dueAtMs: number, atMs: number): boolean {
+  #isOwnMatter(task: ModelTask, dueAtMs: number, atMs: number): boolean {
+    const { definition, schedule } = task;
     const soonestMs = (this.#model.planner.offUntilMs(schedule, atMs) ?? atMs) + CONCURRENT_MS;
     return (
+      this.#model.isJobPaused(task) ||
       (definition.jobType !== undefined && dueAtMs < this.#model.jobsResumedAtMs) ||
       dueAtMs + (definition.giveUpAfterMs ?? Infinity) <= soonestMs ||
       (restrictionsOf(schedule).endsAtMs ?? Infinity) < soonestMs

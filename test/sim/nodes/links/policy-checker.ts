@@ -121,8 +121,8 @@ export class PolicyChecker implements InvariantChecker {
     const successes = this.#listSuccesses(upstream);
     const earliestMs = Math.max(run.dueAtMs, ...successes.map((one) => one?.success?.endedAtMs ?? 0));
     const recordedMs = Math.max(run.dueAtMs, ...successes.map((one) => one?.success?.recordedAtMs ?? atMs));
-    // The deadline excuses the wait of `overlap: queue`, and a pause of the task.
-    const latestMs = task.definition.overlap === 'queue' ? atMs : Math.max(recordedMs, task.editedAtMs);
+    // The deadline excuses the wait of `overlap: queue`, a pause of the task, and a key that an update has removed.
+    const latestMs = task.definition.overlap === 'queue' || task.editedAtMs > recordedMs ? atMs : recordedMs;
     const statedMs = readyAtMs ?? atMs;
     assertRule(
       Math.min(earliestMs, atMs) - CONCURRENT_MS <= statedMs && statedMs <= latestMs + CONCURRENT_MS,
