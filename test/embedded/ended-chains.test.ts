@@ -41,7 +41,7 @@ async function startNode(t: TestContext) {
 const withoutReason = (warning: string): string => warning.replace(/, because .*/, '');
 
 const notApplied = (key: string): string =>
-  `${key} was not applied, because a task that it runs after has ended. Correct or remove it`;
+  `${key} was not applied, because a task that it runs after has ended. Extend that task, or remove this one`;
 
 test('a chain that has ended is unchanged, before and after retention deletes it', async (t) => {
   const { apply, applyAfterDryRun, advance, client, put } = await startNode(t);

@@ -214,6 +214,17 @@ describe('downtime that ends on a day off', () => {
 });
 
 describe('a dependent task under a rate limit', () => {
+  test('gives the last of its `max_runs` to the latest time after downtime', async (t) => {
+    const { put, advance, stopUntil, client, takeCalls } = await startLinkedTasks(t);
+    await client().setLimit('slow', { rate: '1/h' });
+    await put('a', { schedule: '1 0 * * *' });
+    await put('b', { schedule: '*/5 * * * *', after: ['a'], limit: 'slow', max_runs: 2 });
+    await advance('01T00:12');
+    await stopUntil('2027-03-01T02:02:00Z');
+    await advance('01T02:04');
+    assert.deepEqual(callsOf(takeCalls(), 'b'), ['01T00:05', '01T02:00']);
+  });
+
   for (const overlap of ['skip', 'queue', 'replace', 'allow'] as const)
     test(`with overlap ${overlap}, sends its newest run, and keeps its turn`, async (t) => {
       const { put, advance, client, callAges } = await startLinkedTasks(t);

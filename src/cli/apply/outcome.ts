@@ -124,7 +124,8 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
 
 function explainPast(task: TaskFileEntry): string {
   const endTime = findPastEndTime(task);
-  if (endTime === null && task.after.length > 0) return 'a task that it runs after has ended. Correct or remove it';
+  if (endTime === null && task.after.length > 0)
+    return 'a task that it runs after has ended. Extend that task, or remove this one';
   return `${endTime ?? 'its instant'} is in the past. Correct or remove it; "if_past: run" runs a past instant now`;
 }
 

@@ -4,8 +4,14 @@ import { describeSkippedRun, toSingleSpan } from '../evolve/evolve-occurrences.t
 import { type Execution, nominalMsOf } from '../execution.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { nextBackfillRun } from '../occurrences/backfill.ts';
-import { describeSkipped, latestDueMs, nextDueMs, restrictToCurrentSchedule } from '../occurrences/due-times.ts';
-import { findDueTimeFreedBySkip, uncountOneRun } from '../retries/backlog-policy.ts';
+import {
+  describeSkipped,
+  findDueTimeFreedBySkip,
+  latestDueMs,
+  nextDueMs,
+  restrictToCurrentSchedule,
+  uncountOneRun,
+} from '../occurrences/due-times.ts';
 import type { ClaimContext } from '../runs/claim.ts';
 import type { SkipReason, Task } from '../task.ts';
 import type { CheckedRun, FactsByKey } from './check-run.ts';

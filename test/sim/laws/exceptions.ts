@@ -33,7 +33,7 @@ export const EXCEPTIONS = {
   releasedRunIsSkippedEarly: {
     page: 'dependencies.md',
     quote:
-      'a released run that has been waiting for a [limit](limits.md) or a busy target gives way when the next one is released',
+      'if a released run is still waiting for a [limit](limits.md) or a busy target when the next one is released, xcron skips the older one',
   },
   dryBackfillOnlyCounts: { page: 'http-api.md', quote: 'Only count the due times, without running them.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
