@@ -61,6 +61,11 @@ export const EXCEPTIONS = {
     quote: "the deadline counts from the due time or the upstream task's success, whichever is later.",
   },
   pausedUpstreamBlocks: { page: 'dependencies.md', quote: '| Is paused | Is blocked, with the cause `paused` |' },
+  endedUpstreamIsRefused: { page: 'dependencies.md', quote: 'A key that no scheduled or paused task has' },
+  backlogSendsLatest: {
+    page: 'schedules.md',
+    quote: 'Of the runs that have waited over a minute, xcron sends only the latest',
+  },
   skippedUpstreamBlocks: {
     page: 'dependencies.md',
     quote: 'If the upstream task skips even the newest time, that time gets a blocked run, which you can repair.',

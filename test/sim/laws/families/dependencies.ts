@@ -61,13 +61,20 @@ const doneUpstream: Law<'once' | 'daily'> = {
 
 const onTask = (key: Step['key'], steps: readonly Step[]): Step[] => steps.map((step) => ({ ...step, key }));
 
+/** After downtime, the upstream task may skip even its latest time. That run of `b` is blocked until the next is due. */
+const mayBeBlocked = (scenario: Scenario): boolean =>
+  usesField(scenario, 'misfire', 'skip') && hasStep(scenario, 'downtime', 'cluster-pause');
+
 /** Makes `a` a plain task that has the due times and the misfire policy of `b`, and lets every step act on `b`. */
 function toTwins(scenario: Scenario): Scenario {
   const plan = scenario.b ?? scenario.a;
   // Each task has its own jitter, so twins cannot share it.
   const fields = omitFields(plan.fields, ['jitter']);
   const shared = pickFields(fields, [...SCHEDULE_FIELDS, 'misfire', 'misfire_max']);
-  const { steps } = withoutBackfills(withoutSteps(scenario, 'reschedule'));
+  const unshared: Step['action'][] = ['reschedule'];
+  if (isExcused('endedUpstreamIsRefused', 'ends_at' in fields)) unshared.push('put', 'restore');
+  if (isExcused('skippedUpstreamBlocks', mayBeBlocked(scenario))) unshared.push('stop');
+  const { steps } = withoutBackfills(withoutSteps(scenario, ...unshared));
   const keepsTwins = (step: Step): boolean =>
     step.action !== 'patch' ||
     Object.keys(pickFields(step.fields, [...SCHEDULE_FIELDS, 'misfire', 'misfire_max'])).length === 0;
@@ -91,8 +98,6 @@ const inheritedTwin: Law = {
     const inheriting = await trial.observe({
       define: (task, key) => (key === 'b' ? omitFields(task, ['schedule', ...SCHEDULE_FIELDS]) : task),
     });
-    // After downtime, the upstream task may skip even its latest time. That run of `b` is blocked until the next is due.
-    const mayBeBlocked = usesField(scenario, 'misfire', 'skip') && hasStep(scenario, 'downtime', 'cluster-pause');
     const isEffectOfBlock = (fact: Fact): boolean =>
       fact.kind === 'health' || isFailureAlert(fact) || isReportOf(fact, 'missed', 'pending', 'failed');
     assertSameFacts(
@@ -100,7 +105,7 @@ const inheritedTwin: Law = {
       inheriting,
       (fact) =>
         isEarlySkip(scenario, fact) ||
-        isExcused('skippedUpstreamBlocks', mayBeBlocked && fact.key === 'b' && isEffectOfBlock(fact)),
+        isExcused('skippedUpstreamBlocks', mayBeBlocked(scenario) && fact.key === 'b' && isEffectOfBlock(fact)),
     );
   },
 };

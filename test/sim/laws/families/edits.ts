@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Calendar, Task } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
-import { type Excuse, type Fact, isFailureAlert } from '../facts.ts';
+import { type Excuse, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
 import { anyField, DISTANT_DATE, FIELDS, type Fields, omitFields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
@@ -94,7 +94,10 @@ const editUndone: Law<Fields> = {
       if (isAccepted(edit))
         assertAccepted(await play.ask('PATCH', pathOf(key), { [name]: definitionOf(task)[name] }), 'the undo');
     });
-    return trial.assertNoEffect({ betweenSteps }, isRearmedAlert);
+    // An edit can record at once that the older runs of a backlog will not be sent.
+    const isSettledBacklog = (fact: Fact): boolean =>
+      isExcused('backlogSendsLatest', usesField(trial.scenario, 'limit') && isReportOf(fact, 'missed', 'pending'));
+    return trial.assertNoEffect({ betweenSteps }, (fact) => isRearmedAlert(fact) || isSettledBacklog(fact));
   },
 };
 
