@@ -30,6 +30,10 @@ export const EXCEPTIONS = {
     page: 'schedules.md',
     quote: 'Keep `overlap: allow`, because any other overlap policy skips or cancels all but one of them.',
   },
+  deadlineOfEachMissedRun: {
+    page: 'dependencies.md',
+    quote: 'With `misfire: all`, each missed run has its own `start_within`, so each can fail.',
+  },
   releasedRunIsSkippedEarly: {
     page: 'dependencies.md',
     quote:

@@ -3,9 +3,9 @@ import { type Destination, destinationOf } from '../../../tasks/callbacks/destin
 import { hasLargeBody } from '../../../tasks/callbacks/large-bodies.ts';
 import { listPausesOfJob } from '../../../tasks/cluster/job-pauses.ts';
 import { jobsResumedAtMs } from '../../../tasks/cluster/settings.ts';
+import type { StateMeta } from '../../../tasks/entities.ts';
 import { type Execution, readySinceMs } from '../../../tasks/execution.ts';
 import { MISFIRE_AFTER_MS } from '../../../tasks/limits.ts';
-import type { StateMeta } from '../../../tasks/entities.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
 import { decideJobSettings } from '../../../tasks/notifications/job-settings.ts';
 import { replanStaleDueTime } from '../../../tasks/occurrences/calendar-change.ts';

@@ -31,11 +31,12 @@ function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
   return isExcused('releasedRunIsSkippedEarly', usesField(scenario, 'limit') && isReportOf(fact, ...columns));
 }
 
+/** Whether the history leaves several missed runs that the task wants to send. */
+const catchesUp = (scenario: Scenario): boolean =>
+  usesField(scenario, 'misfire', 'all') && hasStep(scenario, 'downtime', 'cluster-pause', 'job-pause');
+
 /** The manual leaves open which of the missed runs survives the overlap policy, and how the others end. */
-const hasOverlappingMisfires = (scenario: Scenario): boolean =>
-  usesField(scenario, 'misfire', 'all') &&
-  usesField(scenario, 'overlap') &&
-  hasStep(scenario, 'downtime', 'cluster-pause', 'job-pause');
+const hasOverlappingMisfires = (scenario: Scenario): boolean => catchesUp(scenario) && usesField(scenario, 'overlap');
 
 /** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
 const doneUpstream: Law<'once' | 'daily'> = {
@@ -43,6 +44,7 @@ const doneUpstream: Law<'once' | 'daily'> = {
   narrow: withoutBackfills,
   async check(trial, frequency) {
     trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
+    trial.excuseIf('deadlineOfEachMissedRun', catchesUp(trial.scenario) && usesField(trial.scenario, 'start_within'));
     const start = new Date(trial.scenario.startDate);
     const days = frequency === 'daily' ? '* *' : `${start.getUTCDate()} ${start.getUTCMonth() + 1}`;
     const upstream = { schedule: `0 0 ${days} *`, misfire: 'all', callback: callbackOf(UPSTREAM_KEY) };
