@@ -82,6 +82,18 @@ func TestPutUpdateAndCancelByKey(t *testing.T) {
 	equal(t, IsCode(err, "task_not_found"), true)
 }
 
+func TestAutomaticTimeoutIsReadButNeverSent(t *testing.T) {
+	definition := NewTask{Schedule: yearly.Schedule, Callback: Callback{URL: "http://127.0.0.1:9/report"}}
+	_, _, err := nodes.Put(ctx, "automatic", definition)
+	equal(t, err, nil)
+	task := must(nodes.Get(ctx, "key:automatic"))
+	equal(t, task.AutomaticTimeout, "10m")
+	equal(t, strings.Contains(string(must(json.Marshal(task.NewTask))), "automatic_timeout"), false)
+	task, result, err := nodes.Put(ctx, "automatic", task.NewTask)
+	equal(t, []any{err, result, task.AutomaticTimeout}, []any{nil, "unchanged", "10m"})
+	equal(t, must(nodes.Update(ctx, task.ID, Changes{"timeout": "30s"})).AutomaticTimeout, "")
+}
+
 func TestConditionalUpdateRejectsStaleVersion(t *testing.T) {
 	task := must(nodes.Create(ctx, yearly))
 	equal(t, must(nodes.UpdateSeen(ctx, task, Changes{"name": "a", "ends_at": time.Now().AddDate(3, 0, 0)})).Name, "a")

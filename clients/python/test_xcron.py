@@ -112,6 +112,18 @@ def attempts_of(task: xcron.Task) -> list[tuple[int | None, str | None]]:
 
 
 class Tasks(unittest.TestCase):
+    def test_task_that_is_sent_back_keeps_its_automatic_timeout(self) -> None:
+        definition: xcron.NewTask = {**YEARLY, "callback": {"url": "http://127.0.0.1:9/report"}}
+        task = nodes.put("automatic", definition)[0]
+        read: Any = {**definition, "timeout": task["timeout"], "automatic_timeout": task["automatic_timeout"]}
+        with patch.object(nodes, "_send", wraps=nodes._send) as send:
+            self.assertEqual(nodes.put("automatic", read)[1], "unchanged")
+            self.assertEqual(nodes.update(task["id"], read)["automatic_timeout"], "10m")
+            self.assertEqual(nodes.create(read)["automatic_timeout"], "10m")
+            for changes in ({"timeout": "2m"}, {"timeout_kind": "explicit"}):
+                self.assertNotIn("automatic_timeout", nodes.create(read | changes))
+        self.assertNotIn("automatic_timeout", str(send.call_args_list))  # Older nodes reject the field.
+
     def test_put_update_and_cancel_by_key(self) -> None:
         at = datetime(2030, 1, 1, 9, tzinfo=timezone(timedelta(hours=1)))
         reminder: xcron.NewTask = {

@@ -20,10 +20,11 @@ import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 
 /** The client's request types are handwritten. This table maps each to its counterpart in /openapi.json. */
 const REQUESTS = {
-  NewTask: 'CreateTask',
-  NewDependentTask: 'CreateTask',
-  TaskChanges: 'UpdateTask',
-  Timing: 'PreviewNewTaskRequest',
+  // The client never sends the read-only `automatic_timeout`.
+  NewTask: "Omit<CreateTask, 'automatic_timeout'>",
+  NewDependentTask: "Omit<CreateTask, 'automatic_timeout'>",
+  TaskChanges: "Omit<UpdateTask, 'automatic_timeout'>",
+  Timing: "Omit<PreviewNewTaskRequest, 'automatic_timeout'>",
   Report: 'ReportExecutionRequest',
   BackfillRange: "Omit<BackfillTaskRequest, 'limit' | 'dry_run'>",
   FailureFilter: "Omit<RetryDeadLettersRequest['filter'], 'all'>",

@@ -11,7 +11,7 @@ import {
 } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
-import { CRON_TIMEOUT_RUNS } from '../../src/tasks/runs/attempt-timeout.ts';
+import { STORED_TIMEOUT_RUNS } from '../../src/tasks/runs/attempt-timeout.ts';
 import { countOffsetLookups, RARE_EXPRESSIONS } from './expensive-schedules.ts';
 import { createScheduleContext, formatIsoSeconds, mustParseSchedule, NEW_YEAR_2027 } from './schedule-fixtures.ts';
 
@@ -119,7 +119,7 @@ describe('schedule caches', () => {
   });
 
   test('the cache holds all fires from which createTask computes a timeout', () => {
-    assert.ok(CACHED_FIRES_PER_CRON_MAX > CRON_TIMEOUT_RUNS);
+    assert.ok(CACHED_FIRES_PER_CRON_MAX > STORED_TIMEOUT_RUNS);
   });
 });
 

@@ -1,4 +1,4 @@
-import { computeCronTimeoutMs } from '../../tasks/runs/attempt-timeout.ts';
+import { computeIntervalTimeoutMs } from '../../tasks/runs/attempt-timeout.ts';
 import type { Task, TaskId } from '../../tasks/task.ts';
 import { OVERTIME_CLAIM_AGE_MS } from '../flow-control/overtime.ts';
 import { LANE_CHECK_INTERVAL_MS, SLOW_REQUEST_THRESHOLD_MS } from '../flow-control/path-speeds.ts';
@@ -76,7 +76,7 @@ export class LongRequestMonitor {
     const { queueDetector, clock, planner } = this.#parts;
     return queueDetector.isQueuedAtTarget(key.target, overtimeAtMs - OVERTIME_CLAIM_AGE_MS, nowMs, () => {
       const schedule = this.#findTask(taskId)?.definition.schedule;
-      return schedule === undefined ? Infinity : computeCronTimeoutMs(schedule, clock.nowMs(), 1, planner);
+      return schedule === undefined ? Infinity : computeIntervalTimeoutMs(schedule, clock.nowMs(), 1, planner);
     });
   }
 

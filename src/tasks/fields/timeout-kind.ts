@@ -1,5 +1,5 @@
 import type { TaskChanges, TaskDraft } from '../decide/command.ts';
-import { CRON_TIMEOUT_MAX_MS, DEFAULT_ATTEMPT_TIMEOUT_MS } from '../limits.ts';
+import { AUTOMATIC_TIMEOUT_MAX_MS, DEFAULT_ATTEMPT_TIMEOUT_MS } from '../limits.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { isRecurringHttp } from '../runs/attempt-timeout.ts';
 import type { TaskDefinition } from '../task.ts';
@@ -18,7 +18,7 @@ export function getTimeoutKind({ timeoutMs, isTimeoutAutomatic }: TaskDefinition
 export function storeTimeoutKind({ timeoutMs, timeoutKind }: TaskDraft, definition: TaskDefinition): TaskDefinition {
   if (timeoutMs == null || !isRecurringHttp(definition)) return definition;
   if (timeoutKind === 'explicit') return { ...definition, timeoutMs };
-  const isComputable = timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS && timeoutMs <= CRON_TIMEOUT_MAX_MS;
+  const isComputable = timeoutMs > DEFAULT_ATTEMPT_TIMEOUT_MS && timeoutMs <= AUTOMATIC_TIMEOUT_MAX_MS;
   return isComputable ? { ...definition, isTimeoutAutomatic: true } : definition;
 }
 

@@ -7,7 +7,7 @@ import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { parseDraftSchedule } from '../../../../tasks/decide/decide.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../../../tasks/limits.ts';
 import { ENTRY_VERSION } from '../../../../tasks/log/entry-version.ts';
-import { CRON_TIMEOUT_RUNS, computeCronTimeoutMs } from '../../../../tasks/runs/attempt-timeout.ts';
+import { computeIntervalTimeoutMs, STORED_TIMEOUT_RUNS } from '../../../../tasks/runs/attempt-timeout.ts';
 import { parseTaskId, type Task, type TaskId } from '../../../../tasks/task.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
@@ -103,7 +103,7 @@ const createTask = defineRoute({
         { type: 'CreateTask', draft: { ...fields, ...parseTraceHeaders(headers) }, idempotency: idempotency.value },
         fields.successIf == null ? requestContext : { ...requestContext, hasFallback: true },
       );
-    const timed = addCronTimeout(draft.value, context);
+    const timed = addIntervalTimeout(draft.value, context);
     const { createTaskSuccessIf: successIf } = defaults;
     const hasRule = successIf !== undefined && destinationOf({ callback: timed.callback }).kind === 'http';
     let outcome = await create(hasRule ? { ...timed, successIf } : timed);
@@ -130,13 +130,13 @@ const createTask = defineRoute({
 const UNIX_TIMESTAMP = /^\d+$/;
 
 /** createTask has no field for a timeout, so a recurring HTTP task gets the time until its next run. */
-function addCronTimeout(draft: TaskDraft, { node: { planner }, clock }: ApiContext): TaskDraft {
+function addIntervalTimeout(draft: TaskDraft, { node: { planner }, clock }: ApiContext): TaskDraft {
   if (UNIX_TIMESTAMP.test(draft.schedule) || destinationOf({ callback: draft.callback }).kind !== 'http') return draft;
   const nowMs = clock.nowMs();
   // The task has no id yet, which only seeds `H`. The leader reports an invalid schedule.
   const schedule = parseDraftSchedule(draft, '1', { nowMs, planner, level: ENTRY_VERSION });
   if (!schedule.ok || schedule.value.kind === 'once') return draft;
-  const timeoutMs = computeCronTimeoutMs(schedule.value, nowMs, CRON_TIMEOUT_RUNS, planner);
+  const timeoutMs = computeIntervalTimeoutMs(schedule.value, nowMs, STORED_TIMEOUT_RUNS, planner);
   return timeoutMs === DEFAULT_ATTEMPT_TIMEOUT_MS ? draft : { ...draft, timeoutMs, timeoutKind: 'automatic' };
 }
 
