@@ -100,9 +100,6 @@ export const EXCEPTIONS = {
  */
 export const OPEN_FAULTS = {
   dryRunInQuery: 'Some writes ignore `dry_run` in the query, and take effect.',
-  automaticTimeoutIsShortened: 'Unrelated settings cut the automatic timeout of a first attempt to 30 seconds.',
-  automaticTimeoutIsHidden:
-    'A task shows `timeout: 30s` for its automatic timeout, and writing that value replaces it.',
   respellingIsNewSchedule:
     'Another spelling of a schedule counts as a new one: overdue runs vanish, and a backfill is refused.',
 };

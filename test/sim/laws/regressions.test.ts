@@ -42,6 +42,20 @@ const CASES: Record<string, Case> = {
     choice: { endsEarly: true },
     scenario: { ...BASE, b: { ...PLAIN_TASK, schedule: 'inherited' } },
   },
+  'a limit that is never reached does not shorten the timeout': {
+    law: 'unreached-limit',
+    choice: 'named-rate',
+    scenario: { ...BASE, a: { ...PLAIN_TASK, target: 'slow' } },
+  },
+  'a PATCH of a task that was read keeps its automatic timeout': {
+    law: 'same-edit',
+    choice: 'patch-what-was-read',
+    scenario: {
+      ...BASE,
+      a: { ...PLAIN_TASK, target: 'slow' },
+      steps: [{ action: 'wait', key: 'a', afterPeriods: 0.13 }],
+    },
+  },
   'a job waits when downtime ends on a holiday': {
     law: 'job-like-callback',
     scenario: {

@@ -8,7 +8,7 @@ import fc from 'fast-check';
 import type { Calendar, Task } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
 import { type Excuse, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
-import { anyField, DISTANT_DATE, FIELDS, type Fields, omitFields, pickFields } from '../fields.ts';
+import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
 import { hasStep, usesField } from '../scenario.ts';
@@ -18,7 +18,7 @@ import { APP } from '../world/worker.ts';
 
 /** Returns the fields of a task's response that a write accepts. */
 const definitionOf = (task: Task): Definition =>
-  pickFields({ ...task }, ['schedule', 'callback', 'after', ...Object.keys(FIELDS)]);
+  pickFields({ ...task }, ['schedule', 'callback', 'after', 'automatic_timeout', ...Object.keys(FIELDS)]);
 
 const isRearmedAlert = (fact: Fact): boolean => isExcused('updateRearmsAlert', isFailureAlert(fact));
 
@@ -48,10 +48,7 @@ const REPEATED_WRITES = {
 /** These are updates, but they change no due time and no policy. */
 const HARMLESS_UPDATES = {
   'patch-schedule': forActiveTasks((play, key, { schedule }) => play.ask('PATCH', pathOf(key), { schedule })),
-  'patch-what-was-read': forActiveTasks((play, key, task) => {
-    const omitted = isExcused('automaticTimeoutIsHidden') ? ['timeout'] : [];
-    return play.ask('PATCH', pathOf(key), omitFields(definitionOf(task), omitted));
-  }),
+  'patch-what-was-read': forActiveTasks((play, key, task) => play.ask('PATCH', pathOf(key), definitionOf(task))),
   describe: forActiveTasks((play, key) =>
     play.ask('PATCH', pathOf(key), { description: toTimestamp(play.world.nowMs) }),
   ),
@@ -84,15 +81,15 @@ const editUndone: Law<Fields> = {
     trial.excuseIf('endCompletes', name === 'ends_at');
     trial.excuseIf('maxRunsCompletes', name === 'max_runs');
     trial.excuseIf('historyAppliesAtOnce', name === 'history');
-    trial.excuseIf('automaticTimeoutIsHidden', name === 'timeout');
     trial.excuseIf('intervalAnchor', name === 'starts_at' && trial.scenario.cadence === 'interval');
     const betweenSteps = forActiveTasks(async (play, key, task) => {
       const hasLateRun = task.open_executions > 0 || hasOverdueTime(play, task);
       if (isExcused('deadlineAppliesAtOnce', name === 'give_up_after' && hasLateRun)) return;
       if (isExcused('startDeadlineAppliesAtOnce', name === 'start_within' && hasLateRun)) return;
       const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
-      if (isAccepted(edit))
-        assertAccepted(await play.ask('PATCH', pathOf(key), { [name]: definitionOf(task)[name] }), 'the undo');
+      // `timeout` alone does not say whether it was automatic.
+      const undo = pickFields(definitionOf(task), name === 'timeout' ? [name, 'automatic_timeout'] : [name]);
+      if (isAccepted(edit)) assertAccepted(await play.ask('PATCH', pathOf(key), undo), 'the undo');
     });
     // An edit can record at once that the older runs of a backlog will not be sent.
     const isSettledBacklog = (fact: Fact): boolean =>

@@ -4,7 +4,6 @@
  */
 import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts } from '../facts.ts';
 import { anyNeutralField, type Fields, omitFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law, namesOf } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
@@ -63,16 +62,23 @@ const neutralSetting: Law<{ fields: readonly Fields[]; setting: keyof typeof CLU
       ...omitFields(neutral, [...used, ...listUnsuitableFields(scenario, definition, key)]),
       ...definition,
     });
-    // With a `timeout` of its own, a task has no automatic one that a setting could shorten.
-    const fixTimeout = (definition: Definition): Definition =>
-      isExcused('automaticTimeoutIsShortened') ? { timeout: '10m', ...definition } : definition;
-    const plain = await trial.observe({ define: fixTimeout });
-    const varied = await trial.observe({
-      ...CLUSTER_SETTINGS[setting],
-      define: (task, key) => fixTimeout(define(task, key)),
-    });
-    assertSameFacts(plain, varied);
+    await trial.assertNoEffect({ ...CLUSTER_SETTINGS[setting], define });
   },
 };
 
-export const SETTING_LAWS = { repeatable, 'neutral-setting': neutralSetting };
+/** Each of these is beyond the reach of every scenario. */
+const UNREACHED_LIMITS = {
+  quota: CLUSTER_SETTINGS.quota,
+  concurrency: CLUSTER_SETTINGS.concurrency,
+  'named-concurrency': { define: (task) => ({ limit: 'wide', ...task }) },
+  'named-rate': { define: (task) => ({ limit: 'fast', ...task }) },
+  'give-up-after': { define: (task) => ({ give_up_after: '30d', ...task }) },
+} satisfies Record<string, Variation>;
+
+/** A limit that is never reached changes nothing, however long the work takes. */
+const unreachedLimit: Law<keyof typeof UNREACHED_LIMITS> = {
+  choices: fc.constantFrom(...namesOf(UNREACHED_LIMITS)),
+  check: (trial, limit) => trial.assertNoEffect(UNREACHED_LIMITS[limit]),
+};
+
+export const SETTING_LAWS = { repeatable, 'neutral-setting': neutralSetting, 'unreached-limit': unreachedLimit };
