@@ -39,11 +39,15 @@ export function nextDueMs(task: SchedulableTask, afterMs: number, planner: Sched
 }
 
 /** A skipped run does not count towards `max_runs`, so the task can have one more. */
-export const uncountOneRun = (task: Task): Task =>
+export const uncountOneRun = <T extends SchedulableTask>(task: T): T =>
   task.scheduledRuns === undefined ? task : { ...task, scheduledRuns: task.scheduledRuns - 1 };
 
 /** Returns the due time that a task at its `max_runs` gains if this run is skipped. Null for any other task. */
-export const findDueTimeFreedBySkip = (task: Task, { scheduledAtMs }: Execution, planner: SchedulePlanner) =>
+export const findDueTimeFreedBySkip = (
+  task: SchedulableTask,
+  { scheduledAtMs }: Execution,
+  planner: SchedulePlanner,
+) =>
   hasReachedMaxRuns(task) ? nextDueMs(uncountOneRun(task), task.lastScheduledAtMs ?? scheduledAtMs, planner) : null;
 
 /** The first due time after `afterMs` that is a fire of the schedule. */

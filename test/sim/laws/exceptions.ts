@@ -13,6 +13,10 @@ interface Exception {
 export const EXCEPTIONS = {
   retentionInBackground: { page: 'backups.md', quote: 'xcron deletes old data in the background.' },
   successRearmsAlert: { page: 'alerts.md', quote: 'It can alert again after a run has succeeded' },
+  successEndsFailing: {
+    page: 'monitoring.md',
+    quote: 'An attempt has failed, and neither its run nor a newer run has succeeded since',
+  },
   updateRearmsAlert: {
     page: 'alerts.md',
     quote: 'It can alert again after a run has succeeded, or after you have updated the task.',
@@ -34,10 +38,19 @@ export const EXCEPTIONS = {
     page: 'dependencies.md',
     quote: 'With `misfire: all`, each missed run has its own `start_within`, so each can fail.',
   },
+  failingTaskGetsHalfOfLimit: {
+    page: 'limits.md',
+    quote:
+      'New runs of a task that keeps failing count as retries. Under a named limit, retries also get at most half of its concurrency and rate.',
+  },
   releasedRunIsSkippedEarly: {
     page: 'dependencies.md',
     quote:
       'if a released run is still waiting for a [limit](limits.md) or a busy target when the next one is released, xcron skips the older one',
+  },
+  changeExcludesPendingRun: {
+    page: 'monitoring.md',
+    quote: 'The run was pending, and a change of the task or its calendar dropped it',
   },
   dryBackfillOnlyCounts: { page: 'http-api.md', quote: 'Only count the due times, without running them.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },

@@ -77,16 +77,24 @@ const isSameFact = (one: Fact, other: Fact): boolean =>
   one.text === other.text &&
   Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= TOLERANCE_MS;
 
-/** If a run fails while another one succeeds, their order decides whether this failure alerts, or the next one. */
-function followsRace(alert: Fact, all: readonly Fact[]): boolean {
-  if (!isFailureAlert(alert)) return false;
+/** Whether one run of the task has failed while another one succeeded, in the period that ends at `untilMs`. */
+function hasRace(key: string, all: readonly Fact[], fromMs: number, untilMs: number): boolean {
   const calls = all.filter(
-    ({ kind, key, atMs = 0 }) => kind === 'call' && key === alert.key && atMs <= (alert.atMs ?? 0),
+    ({ kind, atMs = 0, ...fact }) => kind === 'call' && fact.key === key && fromMs <= atMs && atMs <= untilMs,
   );
   const successes = calls.filter(({ text }) => text.endsWith(': 200'));
   const isRacing = (one: Fact, other: Fact): boolean =>
     one.nominalAtMs !== other.nominalAtMs && Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= RACE_MS;
   return calls.some((call) => !successes.includes(call) && successes.some((success) => isRacing(call, success)));
+}
+
+/** The order in a race decides whether this failure alerts or the next one, and after the last calls, the health. */
+function followsRace(fact: Fact, all: readonly Fact[]): boolean {
+  const { key, atMs = 0 } = fact;
+  if (isFailureAlert(fact)) return isExcused('successRearmsAlert', hasRace(key, all, 0, atMs));
+  if (fact.kind !== 'health') return false;
+  const lastCallMs = Math.max(...all.flatMap((one) => (one.kind === 'call' && one.key === key ? (one.atMs ?? 0) : [])));
+  return isExcused('successEndsFailing', hasRace(key, all, lastCallMs - RACE_MS, lastCallMs));
 }
 
 /** In the message, `-` marks a fact of only the first world, and `+` one of only the second. */
@@ -96,8 +104,7 @@ export function assertSameFacts(
   mayDiffer: Excuse = () => false,
 ): void {
   const all = [...first, ...second];
-  const mustAgree = (fact: Fact): boolean =>
-    !mayDiffer(fact, all) && !isExcused('successRearmsAlert', followsRace(fact, all));
+  const mustAgree = (fact: Fact): boolean => !mayDiffer(fact, all) && !followsRace(fact, all);
   const onlyInFirst: Fact[] = [];
   const onlyInSecond = second.filter(mustAgree);
   for (const fact of first.filter(mustAgree)) {

@@ -24,6 +24,16 @@ const CASES: Record<string, Case> = {
       steps: [{ action: 'downtime', key: 'a', afterPeriods: 0.57 }],
     },
   },
+  'runs that are skipped while the last of `max_runs` is opened do not count': {
+    law: 'job-like-callback',
+    scenario: {
+      startDate: '2027-03-26',
+      cadence: 'nightly',
+      a: { ...PLAIN_TASK, fields: { starts_at: '+1.6p' } },
+      b: { ...PLAIN_TASK, fields: { misfire: 'all', max_runs: 5 }, schedule: 'same' },
+      steps: [{ action: 'downtime', key: 'a', afterPeriods: 3.37 }],
+    },
+  },
   'a resumed job that inherits its schedule runs once': {
     law: 'inherited-twin',
     scenario: { ...BASE, a: JOB, steps: [{ action: 'job-pause', key: 'b', afterPeriods: 3.37 }] },

@@ -25,10 +25,30 @@ const wasLate = (facts: readonly Fact[], upstreamKey: string): boolean =>
 const withoutBackfills = (scenario: Scenario): Scenario =>
   isExcused('backfillNeedsUpstream') ? withoutSteps(scenario, 'backfill') : scenario;
 
-/** A plain task skips its older runs only when it gets a slot, so until then its report has them as pending. */
+/**
+ * A plain task skips its older runs only when it gets a slot, so until then its report has them as pending, and the task
+ * behind it is not yet blocked.
+ */
 function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
   const columns = ['pending', 'missed', ...(usesField(scenario, 'overlap') ? ['skipped'] : [])];
-  return isExcused('releasedRunIsSkippedEarly', usesField(scenario, 'limit') && isReportOf(fact, ...columns));
+  const isEarlyBlock = fact.kind === 'health' && fact.key === 'b' && 'limit' in listFieldsOf(scenario, 'a');
+  return isExcused(
+    'releasedRunIsSkippedEarly',
+    usesField(scenario, 'limit') && (isReportOf(fact, ...columns) || isEarlyBlock),
+  );
+}
+
+/** The fields that a task has at any time of the scenario. */
+const listFieldsOf = (scenario: Scenario, key: Step['key']): object =>
+  Object.assign(
+    { ...scenario[key]?.fields },
+    ...scenario.steps.flatMap((step) => (step.action === 'patch' && step.key === key ? step.fields : [])),
+  );
+
+/** A run is classified as a retry when it is evaluated. A plain one may wait for its limit first, and a released one cannot. */
+function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boolean {
+  const hasFailed = facts.some(({ kind, text }) => kind === 'call' && !text.endsWith(': 200'));
+  return hasFailed && usesField(scenario, 'limit');
 }
 
 /** Whether the history leaves several missed runs that the task wants to send. */
@@ -57,6 +77,7 @@ const doneUpstream: Law<'once' | 'daily'> = {
       'startDeadlineFromUpstream',
       usesField(trial.scenario, 'start_within') && wasLate(plain, UPSTREAM_KEY),
     );
+    trial.excuseIf('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, plain));
     assertSameFacts(plain, await trial.observe({ prepare, define }), (fact) => isEarlySkip(trial.scenario, fact));
   },
 };
@@ -97,11 +118,16 @@ const inheritedTwin: Law = {
     trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(scenario));
     const alone = await trial.observe({ define: (task) => omitFields(task, ['after']) });
     trial.excuseIf('startDeadlineFromUpstream', usesField(scenario, 'start_within') && wasLate(alone, 'a'));
+    trial.excuseIf('failingTaskGetsHalfOfLimit', failsUnderLimit(scenario, alone));
     const inheriting = await trial.observe({
       define: (task, key) => (key === 'b' ? omitFields(task, ['schedule', ...SCHEDULE_FIELDS]) : task),
     });
     const isEffectOfBlock = (fact: Fact): boolean =>
-      fact.kind === 'health' || isFailureAlert(fact) || isReportOf(fact, 'missed', 'pending', 'failed');
+      fact.kind === 'health' ||
+      isFailureAlert(fact) ||
+      isReportOf(fact, 'missed', 'pending', 'failed') ||
+      // A cancellation ends the blocked run.
+      (isReportOf(fact, 'skipped') && hasStep(scenario, 'cancel'));
     assertSameFacts(
       alone,
       inheriting,

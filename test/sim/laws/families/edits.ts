@@ -94,7 +94,14 @@ const editUndone: Law<Fields> = {
     // An edit can record at once that the older runs of a backlog will not be sent.
     const isSettledBacklog = (fact: Fact): boolean =>
       isExcused('backlogSendsLatest', usesField(trial.scenario, 'limit') && isReportOf(fact, 'missed', 'pending'));
-    return trial.assertNoEffect({ betweenSteps }, (fact) => isRearmedAlert(fact) || isSettledBacklog(fact));
+    // Another zone gives a run that waits for its workday another nominal time, which the undo then drops.
+    const movesPendingRun = name === 'timezone' && usesField(trial.scenario, 'otherwise');
+    const isExcludedRun = (fact: Fact): boolean =>
+      isExcused('changeExcludesPendingRun', movesPendingRun && isReportOf(fact, 'due', 'skipped'));
+    return trial.assertNoEffect(
+      { betweenSteps },
+      (fact) => isRearmedAlert(fact) || isSettledBacklog(fact) || isExcludedRun(fact),
+    );
   },
 };
 
