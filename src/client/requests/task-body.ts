@@ -3,7 +3,8 @@
  * `30s` beside it stands for the default, and would become an explicit timeout on its own.
  */
 export function omitAutomaticTimeout(task: object): object {
-  if (!('automatic_timeout' in task)) return task;
+  // The node explains what is wrong with a value that is no task.
+  if (typeof task !== 'object' || task === null || !('automatic_timeout' in task)) return task;
   const { automatic_timeout, ...rest }: Record<string, unknown> = task;
   const isDefault = automatic_timeout != null && rest.timeout === '30s' && rest.timeout_kind === undefined;
   return isDefault ? { ...rest, timeout: null } : rest;
