@@ -52,6 +52,10 @@ export const EXCEPTIONS = {
     page: 'monitoring.md',
     quote: 'The run was pending, and a change of the task or its calendar dropped it',
   },
+  waitingRunNeedsStop: {
+    page: 'dependencies.md',
+    quote: '| Give up on a waiting run | `xcron task stop key:db-upload RUN` |',
+  },
   dryBackfillOnlyCounts: { page: 'http-api.md', quote: 'Only count the due times, without running them.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
   intervalFromCreation: {

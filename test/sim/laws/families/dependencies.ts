@@ -51,6 +51,10 @@ function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boolean {
   return hasFailed && usesField(scenario, 'limit');
 }
 
+/** `skip` takes the oldest due time without a run. Under a limit, that of a plain task is overdue, but a linked one has a run. */
+const withoutSkipsOfBacklog = (scenario: Scenario): Scenario =>
+  isExcused('waitingRunNeedsStop', usesField(scenario, 'limit')) ? withoutSteps(scenario, 'skip') : scenario;
+
 /** Whether the history leaves several missed runs that the task wants to send. */
 const catchesUp = (scenario: Scenario): boolean =>
   usesField(scenario, 'misfire', 'all') && hasStep(scenario, 'downtime', 'cluster-pause', 'job-pause');
@@ -61,7 +65,7 @@ const hasOverlappingMisfires = (scenario: Scenario): boolean => catchesUp(scenar
 /** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
 const doneUpstream: Law<'once' | 'daily'> = {
   choices: fc.constantFrom('once', 'daily'),
-  narrow: withoutBackfills,
+  narrow: (scenario) => withoutSkipsOfBacklog(withoutBackfills(scenario)),
   async check(trial, frequency) {
     trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
     trial.excuseIf('deadlineOfEachMissedRun', catchesUp(trial.scenario) && usesField(trial.scenario, 'start_within'));
@@ -97,7 +101,7 @@ function toTwins(scenario: Scenario): Scenario {
   const unshared: Step['action'][] = ['reschedule'];
   if (isExcused('endedUpstreamIsRefused', 'ends_at' in fields)) unshared.push('put', 'restore');
   if (isExcused('skippedUpstreamBlocks', mayBeBlocked(scenario))) unshared.push('stop');
-  const { steps } = withoutBackfills(withoutSteps(scenario, ...unshared));
+  const { steps } = withoutSkipsOfBacklog(withoutBackfills(withoutSteps(scenario, ...unshared)));
   const keepsTwins = (step: Step): boolean =>
     step.action !== 'patch' ||
     Object.keys(pickFields(step.fields, [...SCHEDULE_FIELDS, 'misfire', 'misfire_max'])).length === 0;

@@ -1,5 +1,5 @@
 /// <reference path="./process-collectors.d.ts" />
-import type { Registry } from '@prometheus-io/client';
+import { type Metric, Registry } from '@prometheus-io/client';
 import gc from '@prometheus-io/client/lib/metrics/gc.js';
 import heapSizeAndUsed from '@prometheus-io/client/lib/metrics/heapSizeAndUsed.js';
 import heapSpacesSizeAndUsed from '@prometheus-io/client/lib/metrics/heapSpacesSizeAndUsed.js';
@@ -33,7 +33,15 @@ const COLLECTORS = [
   version,
 ];
 
+/** The observer of garbage collections never ends. With a node's own registry, it would keep a stopped node in memory. */
+let processRegistry: Registry | undefined;
+
 /** Registers the standard `process_*` and `nodejs_*` metrics. */
 export function registerProcessMetrics(registry: Registry): void {
-  for (const register of COLLECTORS) register(registry, {});
+  if (processRegistry === undefined) {
+    processRegistry = new Registry();
+    for (const register of COLLECTORS) register(processRegistry, {});
+  }
+  for (const { name } of processRegistry.getMetricsAsArray())
+    registry.registerMetric(processRegistry.getSingleMetric(name) as Metric);
 }

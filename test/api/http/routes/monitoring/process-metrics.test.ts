@@ -15,3 +15,11 @@ test('the process metrics start no timer and no event loop monitor', async () =>
   for (const name of ['process_cpu_seconds_total', 'nodejs_heap_size_used_bytes', 'nodejs_gc_duration_seconds'])
     assert.ok(text.includes(`# TYPE ${name} `), name);
 });
+
+test('the nodes of a process share its collectors, which would otherwise keep each stopped node in memory', () => {
+  const [first, second] = [new Registry(), new Registry()].map((registry) => {
+    registerProcessMetrics(registry);
+    return registry.getSingleMetric('nodejs_gc_duration_seconds') ?? assert.fail();
+  });
+  assert.equal(first, second);
+});
