@@ -73,15 +73,17 @@ const ROWS_PER_TURN = 500;
 export async function recomputeStateHash(
   file: string,
   progress: (rows: number) => void = () => undefined,
+  isAborted: () => boolean = () => false,
 ): Promise<StateVerification> {
   const steps = verifyIncrementally(file);
   for (;;) {
-    const step = steps.next();
+    // The error is thrown inside the generator, so that it closes the file.
+    const step = isAborted() ? steps.throw(new Error('the check was aborted')) : steps.next();
     if (step.done === true) {
       progress(step.value.rows);
       return step.value;
     }
-    progress(step.value);
+    if (step.value !== null) progress(step.value);
     await nextTurn();
   }
 }
@@ -95,8 +97,8 @@ export function verifyStateFile(file: string, lock?: ReadLock): StateVerificatio
   }
 }
 
-/** Verifies the file, and periodically yields the number of rows read so far. */
-function* verifyIncrementally(file: string, lock?: ReadLock): Generator<number, StateVerification> {
+/** Verifies the file, and periodically yields the number of rows read so far, or null between the later checks. */
+function* verifyIncrementally(file: string, lock?: ReadLock): Generator<number | null, StateVerification> {
   const database = openStateFileReadOnly(file, lock);
   try {
     const { index, meta, hash: recorded, counts } = readStateFileMetadata(database, file);
@@ -122,7 +124,9 @@ function* verifyIncrementally(file: string, lock?: ReadLock): Generator<number, 
         reportProblem(`${scan.kind} rows: ${error.message}`);
       }
     }
-    for (const problem of structureProblems(database)) reportProblem(problem);
+    yield null;
+    for (const problem of yield* structureProblems(database)) reportProblem(problem);
+    yield null;
     // Even if every row and page is intact, there may be a missing or an extra row.
     if (corruptRows === 0 && (hash !== recorded || !countsMatch(database, counts)))
       reportProblem('the rows do not match the totals that are stored in the file');
@@ -144,11 +148,13 @@ function* verifyIncrementally(file: string, lock?: ReadLock): Generator<number, 
  * Runs SQLite's integrity check, which compares each index with its table and accounts for every page
  * (https://www.sqlite.org/pragma.html#pragma_integrity_check).
  */
-function structureProblems(database: Database.Database): readonly string[] {
+function* structureProblems(database: Database.Database): Generator<null, readonly string[]> {
   try {
     const lines = database.prepare<[], string>(`PRAGMA integrity_check(${EXAMPLES_MAX})`).pluck().all();
     const problems = lines.filter((line) => line !== 'ok');
+    yield null;
     if (hasWrongSummary(database)) problems.push('task_summaries does not match the definitions');
+    yield null;
     return isExecutionIndexIntact(database) ? problems : [...problems, 'execution_times does not match the executions'];
   } catch (error) {
     return [error instanceof Error ? error.message : String(error)];
@@ -378,17 +384,19 @@ export async function verifyInBackground(
   // ensures that the pool is started here rather than by the low-priority thread below.
   await stat(file);
   signal?.throwIfAborted();
+  const abortFlag = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const worker = new Worker(PROJECTION_WORKER_URL, {
     name: 'state-check',
-    workerData: { check: file, urgent } satisfies VerifyRequest,
+    workerData: { check: file, urgent, abortFlag } satisfies VerifyRequest,
     resourceLimits: { maxYoungGenerationSizeMb: WORKER_YOUNG_GENERATION_MIB },
   });
   let stop = (): void => undefined;
   try {
     return await new Promise<StateVerification>((resolve, reject) => {
       stop = () => {
-        // The thread may exit much later, when the current SQLite call returns, so a large node stops slowly.
-        void worker.terminate();
+        // The thread stops itself, because `terminate` aborts the whole process if the thread is loading better-sqlite3.
+        // It may exit much later, when its current step ends, so a large node stops slowly.
+        Atomics.store(abortFlag, 0, 1);
         reject(new Error(`the check of ${file} was aborted`));
       };
       signal?.addEventListener('abort', stop);
@@ -407,6 +415,8 @@ export async function verifyInBackground(
 export interface VerifyRequest {
   readonly check: string;
   readonly urgent: boolean;
+  /** Shared memory, whose only element becomes 1 when the thread must stop. */
+  readonly abortFlag: Int32Array;
 }
 interface VerifyResponse {
   readonly checked: StateVerification | null;
@@ -414,10 +424,14 @@ interface VerifyResponse {
 }
 
 /** The worker side of `verifyInBackground`: verifies the file and posts the result. */
-export async function serveVerifyRequest({ check, urgent }: VerifyRequest, port: MessagePort): Promise<void> {
+export async function serveVerifyRequest(
+  { check, urgent, abortFlag }: VerifyRequest,
+  port: MessagePort,
+): Promise<void> {
   // Only on Linux does a thread have its own priority (setpriority(2), "C library/kernel differences").
   if (process.platform === 'linux' && !urgent) setPriority(BACKGROUND_PRIORITY);
-  const response: VerifyResponse = await recomputeStateHash(check).then(
+  const isAborted = (): boolean => Atomics.load(abortFlag, 0) === 1;
+  const response: VerifyResponse = await recomputeStateHash(check, undefined, isAborted).then(
     (checked) => ({ checked, error: null }),
     (error: unknown) => ({ checked: null, error: error instanceof Error ? error.message : String(error) }),
   );

@@ -129,3 +129,40 @@ test('aborting verifyInBackground rejects without waiting for its thread to exit
   assert.equal(await Promise.race([ended, waits]), 'given up');
   removeDirectory(join(directory, '..'));
 });
+
+test('the thread of an aborted check ends itself, because terminating it inside SQLite can abort the process', async (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => removeDirectory(directory));
+  await (await openSnapshotNode(join(directory, 'data'))).close();
+  const abortController = new AbortController();
+  const started = once(process, 'worker') as Promise<[Worker]>;
+  const checked = verifyInBackground(groupPaths(join(directory, 'data')).state, abortController.signal);
+  const [thread] = await started;
+  const exited = once(thread, 'exit');
+  const terminate = t.mock.method(thread, 'terminate');
+  abortController.abort();
+  await assert.rejects(checked, /was aborted/);
+  assert.deepEqual([await exited, terminate.mock.callCount()], [[0], 0]);
+});
+
+test('a check that is aborted at any step rejects, and closes its file', async (t) => {
+  const directory = temporaryDirectory();
+  t.after(() => removeDirectory(directory));
+  await (await openSnapshotNode(join(directory, 'data'))).close();
+  const { state } = groupPaths(join(directory, 'data'));
+  let steps = 0;
+  await recomputeStateHash(state, undefined, () => {
+    steps += 1;
+    return false;
+  });
+  assert.ok(steps > 1);
+  const close = t.mock.method(Database.prototype, 'close');
+  for (let abortedStep = 0; abortedStep < steps; abortedStep += 1) {
+    let step = 0;
+    await assert.rejects(
+      recomputeStateHash(state, undefined, () => step++ >= abortedStep),
+      /was aborted/,
+    );
+    assert.equal(close.mock.callCount(), abortedStep);
+  }
+});
