@@ -76,8 +76,18 @@ const firstOfEach = (backups: readonly StoredBackup[], keyOf: (backup: StoredBac
   [...Map.groupBy(backups, keyOf).values()].flatMap((group) => group.slice(0, 1));
 
 /**
+ * Returns the newest backup of each cluster that has stored one since the first backup of the newest one's cluster. A
+ * replacement starts after the last backup of its predecessor, so several results mean clusters that ran side by side.
+ */
+function findConcurrentClusters(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
+  const oldestOwn = newestFirst.findLastIndex(({ clusterId }) => clusterId === newestFirst[0]?.clusterId);
+  return firstOfEach(newestFirst.slice(0, oldestOwn + 1), (one) => one.clusterId);
+}
+
+/**
  * Returns the name of the newest backup, and prints the alternatives in case it is corrupt or the wrong one. It refuses
- * to choose between lineages. Where a lineage is unknown, it refuses a backup much smaller than another cluster's.
+ * to choose between lineages, or between clusters that ran at the same time. Where a lineage is unknown, it refuses a
+ * backup much smaller than another cluster's.
  */
 async function selectNewest(
   destination: BackupDestination,
@@ -94,6 +104,14 @@ async function selectNewest(
       terminal.err(format(`The newest of ${origin} (${await destination.size(name, NEVER_ABORTED)} bytes)`, name));
     }
     return refused('these backups come from unrelated clusters. Pass the full URL or path of the backup to restore');
+  }
+  const concurrent = findConcurrentClusters(all);
+  if (concurrent.length > 1) {
+    for (const { clusterId, name } of concurrent) terminal.err(format(`The newest of cluster ${clusterId}`, name));
+    return refused(
+      'these clusters stored backups during the same period, so one may be the test of a restore. ' +
+        'Pass the full URL or path of the backup to restore',
+    );
   }
   const alternatives = firstOfEach(older, (one) => one.clusterId);
   const newestBytes = await destination.size(newest.name, NEVER_ABORTED);

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EXIT_CODES } from '../../../src/cli/action.ts';
 import { withRestoreSource } from '../../../src/cli/store/restore-source.ts';
+import { nameBackup } from '../../../src/node/recovery/backup-destination.ts';
 import { CREDENTIALS, startMockBucket } from '../../node/recovery/mock-bucket.ts';
 import { createTemporaryDirectory } from '../cli-harness.ts';
 
@@ -65,3 +66,38 @@ test('no file is chosen from a directory without a scheduled backup', async (t) 
   writeFileSync(join(directory, 'manual.backup'), '');
   assert.deepEqual((await restore(directory)).files, [directory]);
 });
+
+/** Each letter is a backup of one cluster, oldest first: production, a drill, or the replacement of production. */
+for (const [title, history, choices] of [
+  ['a drill stored the newest one', 'ppdpd', 'dp'],
+  ['a drill stored one between those of production', 'pdp', 'pd'],
+  ['a drill outlived production and its replacement', 'pdprdrd', 'drp'],
+  ['a drill ran beside the replacement', 'pprdrd', 'dr'],
+  ['a replacement followed production', 'pprr', ''],
+  ['a replacement followed production and a drill', 'pdpdrr', ''],
+  ['rotation has deleted the backups from before a drill', 'ddpp', ''],
+] as const)
+  test(`a restore ${choices === '' ? 'selects the newest backup' : 'asks for the cluster'} if ${title}`, async (t) => {
+    const { bucket, restore } = await setUp(t);
+    const directory = createTemporaryDirectory(t);
+    const names = [...history].map(
+      (cluster, hour) => nameBackup(cluster.repeat(12) + 'a'.repeat(12), hour * 3_600_000, '0'.repeat(64)).name,
+    );
+    for (const name of names) {
+      bucket.objects.set(`p/${name}`, Buffer.from('state'));
+      writeFileSync(join(directory, name), 'state');
+    }
+    for (const source of ['s3://backups/p', directory]) {
+      const { code, err, files } = await restore(source);
+      const offered = err.match(/xcron-1970\S+\.backup/g) ?? [];
+      assert.deepEqual(
+        offered,
+        [...choices].map((cluster) => names[history.lastIndexOf(cluster)]),
+      );
+      assert.deepEqual(
+        [code, files.map((file) => basename(file))],
+        choices === '' ? [EXIT_CODES.done, names.slice(-1)] : [EXIT_CODES.refused, []],
+      );
+      for (const name of offered) assert.equal((await restore(`${source}/${name}`)).code, EXIT_CODES.done);
+    }
+  });
