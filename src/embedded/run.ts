@@ -142,6 +142,7 @@ async function runInDirectory(
     if (ready || settings.peering !== null) break;
     await pause(READY_POLL_INTERVAL_MS);
   }
+  diskAlert.resume();
   clockInternals?.nodes.add(currentNode() ?? node);
   const url = `${formatLocalClientUrl(bound, getCertificateFiles(values) !== null)}${values.httpBasePath}`;
   const { namespace } = options;

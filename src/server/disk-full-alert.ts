@@ -9,6 +9,7 @@ import { createCredentialSender } from '../node/delivery/http/credentials/creden
 import type { PendingRecipients } from '../node/delivery/http/mail/mail-connections.ts';
 import { createProbeRequest } from '../node/delivery/http/probe-request.ts';
 import type { Sender, SenderOptions } from '../node/delivery/http/sender.ts';
+import { createDiskAlertMarker } from '../node/recovery/disk-alert-marker.ts';
 import { isMailUrl } from '../tasks/callbacks/mail-url.ts';
 import { buildProblemNotification } from '../tasks/notifications/problem-notification.ts';
 import { isSuccessResponse } from '../tasks/runs/outcome.ts';
@@ -31,9 +32,9 @@ function describeReply(outcome: CallbackOutcome, url: string): string {
  * Notifies that the node cannot write, and that it has resumed. Other notifications are tasks, which need the disk. The
  * alert outlives the restarts of the node, so a disk that soon fills again causes no further notification.
  *
- * Each member reports its own disk, without a leader, and retries from memory until the delivery succeeds. A restart of
- * the process forgets the alert, which is then never resolved. If the disk is full at the first start, `cluster_id` is
- * empty, and the node's port stays closed until there is space.
+ * Each member reports its own disk, without a leader, and retries from memory until the delivery succeeds. A marker
+ * file lets the next process resolve a delivered alert. If the disk is full at the first start, `cluster_id` is empty,
+ * and the node's port stays closed until there is space.
  *
  * The format, secrets, signature, proxy and SSRF guard apply as for other notifications. The notification that resolves
  * the problem has `writes_stopped: false`. The leader's notifications about a nearly full disk are separate, and have
@@ -47,6 +48,9 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
   const current: { outbound?: Omit<SenderOptions, 'clock'>; node?: Pick<SchedulerNode, 'health' | 'status'> } = {};
   // Each attempt closes its sender, so a failure leaves no connection to close.
   const failedAddresses = createFailedAddresses(clock, () => {});
+  const marker = createDiskAlertMarker(values.dataDir);
+  /** Aborts when this process raises an alert, which replaces that of an earlier process. */
+  const replaced = new AbortController();
   let sender: Sender | undefined;
   let isRaised = false;
   let reporting = Promise.resolve();
@@ -87,15 +91,32 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
 
   async function report(url: string, sinceMs: number): Promise<void> {
     await notify(url, 'started', sinceMs);
-    for (let readyMs = 0; readyMs <= QUIET_MS && !closing.signal.aborted; ) {
-      await sleep(clock, POLL_INTERVAL_MS, closing.signal);
+    await resolveWhenReady(url, sinceMs, closing.signal);
+  }
+
+  async function resolveWhenReady(url: string, sinceMs: number, signal: AbortSignal): Promise<void> {
+    for (let readyMs = 0; readyMs <= QUIET_MS && !signal.aborted; ) {
+      // Some file systems refuse even an empty file until space has been freed.
+      if (marker.read() !== sinceMs) marker.write(sinceMs);
+      await sleep(clock, POLL_INTERVAL_MS, signal);
       readyMs = current.node?.health().ready === true ? readyMs + POLL_INTERVAL_MS : 0;
     }
+    if (signal.aborted) return;
     isRaised = false;
     await notify(url, 'resolved', sinceMs);
+    if (!closing.signal.aborted) marker.remove();
+  }
+
+  /** Takes over the unresolved alert of an earlier process. Call it once, after the first start has succeeded. */
+  function resume(): void {
+    const sinceMs = marker.read();
+    if (url === null || sinceMs === null) return;
+    const signal = AbortSignal.any([closing.signal, replaced.signal]);
+    reporting = reporting.then(() => resolveWhenReady(url, sinceMs, signal));
   }
 
   function raise(sinceMs = clock.nowMs()): void {
+    replaced.abort();
     if (url !== null && !isRaised) reporting = reporting.then(() => report(url, sinceMs));
     isRaised = true;
   }
@@ -105,5 +126,5 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
     void sender?.close(0);
   }
 
-  return { current, isEnabled: url !== null, raise, close };
+  return { current, isEnabled: url !== null, raise, resume, close };
 }

@@ -21,6 +21,9 @@ export const presencePath = (directory: string): string => join(directory, 'pres
 /** How much disk space the node had recently (`lent-space.ts`). Older versions ignore this file. */
 export const spaceRecordPath = (directory: string): string => join(directory, 'disk-space');
 
+/** A marker file that exists while an alert about a full disk is unresolved. Older versions ignore this file. */
+export const diskAlertPath = (directory: string): string => join(directory, 'disk-full-alert');
+
 /** The legacy log file, which exists if the node was started in a data directory of the original xcron. */
 export const legacyLogPath = (directory: string): string => join(directory, 'raft.db');
 

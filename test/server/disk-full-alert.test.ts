@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { mkdirSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { pino } from 'pino';
@@ -10,7 +12,7 @@ import { loadConfiguration, type NodeFlags } from '../../src/server/config/confi
 import { getMailSettings } from '../../src/server/config/configuration-rules.ts';
 import { createDiskFullAlert } from '../../src/server/disk-full-alert.ts';
 import { verifyCallback } from '../../src/webhook/webhook.ts';
-import { startFakeNode } from '../cli/cli-harness.ts';
+import { createTemporaryDirectory, startFakeNode } from '../cli/cli-harness.ts';
 import { startMockRelay } from '../harness/mock-relay.ts';
 import { until } from '../harness/wait.ts';
 import { createSteppedClock } from '../support/stepped-clock.ts';
@@ -19,7 +21,8 @@ const SIGNING_KEY = randomBytes(32).toString('base64');
 const SECRET = 'secret-path';
 
 function setUp(t: TestContext, flags: NodeFlags, { allowLoopback = true } = {}) {
-  const loaded = loadConfiguration({ flags, environment: {}, readText: () => null });
+  const dataDir = flags.dataDir ?? createTemporaryDirectory(t);
+  const loaded = loadConfiguration({ flags: { ...flags, dataDir }, environment: {}, readText: () => null });
   assert.ok(loaded.ok);
   const clock = createSteppedClock(Date.UTC(2027, 0, 1));
   const logged: string[] = [];
@@ -169,3 +172,63 @@ test('a full mailbox neither repeats nor blocks the mails to the other recipient
     assert.equal(relay.messages.length, index + 1);
   }
 });
+
+/** Delivers an alert and ends its process. The directory is created after the alert, and so refuses the first marker. */
+async function leaveAlertUnresolved(t: TestContext) {
+  const { url, requests } = await startFakeNode(t, () => ({ status: 204 }));
+  const flags = { onProblemUrl: url, dataDir: join(createTemporaryDirectory(t), 'data') };
+  const { alert, pass, untilWaiting } = setUp(t, flags);
+  alert.raise(1_234_567);
+  await untilWaiting();
+  mkdirSync(flags.dataDir);
+  await pass(5);
+  alert.close();
+  const untilResolved = () =>
+    until(
+      () => readdirSync(flags.dataDir).length === 0,
+      () => 'the marker is still there',
+    );
+  return { flags, untilResolved, listBodies: () => requests.map(({ body }) => JSON.parse(body)) };
+}
+
+test('a later process resolves the alert once, when its node has been ready for a minute', async (t) => {
+  const { flags, untilResolved, listBodies } = await leaveAlertUnresolved(t);
+  for (const readySeconds of [55, 65]) {
+    const { alert, node, pass } = setUp(t, flags);
+    alert.resume();
+    await pass(120);
+    assert.equal(listBodies().length, 1);
+    node.isReady = true;
+    await pass(readySeconds);
+    if (readySeconds > 60) await untilResolved();
+    alert.close();
+  }
+  const [first, second] = listBodies();
+  assert.deepEqual([second.resolved, second.writes_stopped], [first.started, false]);
+  const { alert, clock } = setUp(t, flags);
+  alert.resume();
+  await nextTurn();
+  assert.equal(clock.timers, 0);
+});
+
+for (const steps of [
+  ['resume', 'raise'],
+  ['raise', 'resume'],
+] as const)
+  test(`a later process whose disk is full notifies at once, and resolves only that alert: ${steps}`, async (t) => {
+    const { flags, untilResolved, listBodies } = await leaveAlertUnresolved(t);
+    const { alert, node, clock, pass } = setUp(t, flags);
+    for (const step of steps) {
+      alert[step]();
+      await nextTurn();
+    }
+    await until(
+      () => listBodies().length === 2,
+      () => 'no second alert',
+    );
+    node.isReady = true;
+    await pass(65);
+    await untilResolved();
+    const [, again, last, ...others] = listBodies();
+    assert.deepEqual([last.resolved, others, clock.timers], [again.started, [], 0]);
+  });

@@ -181,6 +181,7 @@ async function runWithRestarts(
     port = bound.port;
     if (!hasRun) {
       hasRun = true;
+      diskAlert.resume();
       const url = `${formatLocalClientUrl(bound, getCertificateFiles(values) !== null)}${values.httpBasePath}`;
       for (const line of formatStartupBanner(bound, url, values, manifest)) terminal.out(line);
       if (timeZoneHint) terminal.out(timeZoneHint);
