@@ -11,7 +11,7 @@ import { describeListenError, formatLocalClientUrl } from '../server/config/list
 import { CredentialsWatcher } from '../server/credentials/credentials-watcher.ts';
 import { createDiskFullAlert } from '../server/disk-full-alert.ts';
 import { prettyPrintLogLine } from '../server/node-log.ts';
-import { diagnoseStorageError } from '../server/storage-failure.ts';
+import { DISK_POLL_INTERVAL_MS, diagnoseStorageError, isDiskFullError } from '../server/storage-failure.ts';
 import { readPackageManifest } from '../server/version.ts';
 import { connectInProcessReceivers } from './in-process-receiver.ts';
 import { getClockInternals } from './movable-clock.ts';
@@ -46,7 +46,7 @@ async function runInDirectory(
   dataDir: string,
   settings: EmbeddedNodeSettings,
   options: NodeOptions,
-  diskPollIntervalMs?: number,
+  diskPollIntervalMs = DISK_POLL_INTERVAL_MS,
 ): Promise<EmbeddedNode> {
   const values = { ...settings.values, dataDir };
   const log = createEmbeddedLogger(options, settings);
@@ -67,17 +67,23 @@ async function runInDirectory(
     return stopping;
   };
   let failure: Error | null = null;
+  /** Stops the node for good, and tells the host program. */
+  const fail = (error: Error): void => {
+    failure = error;
+    // Defer the stop until the code that detected the failure has returned.
+    setImmediate(() => {
+      void stop()
+        .catch((stopError) => log.error({ error: String(stopError) }, 'the node did not stop cleanly'))
+        .then(() => options.onFailed?.(error));
+    });
+  };
   const onInvariantViolation = (error: Error): void => {
     if (failure !== null) return;
-    failure = error;
     log.error(
       { error: error.message, stack: error.stack ?? '' },
       'this node detected an internal error and is shutting down',
     );
-    // Defer the stop until the code that detected the bug has returned.
-    setImmediate(() => {
-      void stop().finally(() => options.onFailed?.(error));
-    });
+    fail(error);
   };
   const open = async (httpPort: number): Promise<ComposedNode> => {
     const opened = await composeNode({
@@ -99,10 +105,21 @@ async function runInDirectory(
     connectInProcessReceivers(opened.value.receivers, options.receivers ?? {}, options.namespace, opened.value.node);
     return opened.value;
   };
-  /**
-   * Restarts the node on the same port, because the host program keeps using its client. If the disk fills again during
-   * the restart, the node stays down, and the host must start a new one.
-   */
+  /** Opens the node once its disk has space. Returns null if the host program stops the node first. */
+  const reopen = async (httpPort: number): Promise<ComposedNode | null> => {
+    while (stopping === null) {
+      try {
+        return await open(httpPort);
+      } catch (error) {
+        if (!isDiskFullError(error)) throw error;
+        log.error({ error: String(error) }, 'the disk is full: the node starts once there is free space');
+        diskAlert.raise();
+        await pause(diskPollIntervalMs, undefined, { signal: closing.signal }).catch(() => undefined);
+      }
+    }
+    return null;
+  };
+  /** Restarts the node on the same port, because the host program keeps using its client. */
   const restart = (): void => {
     starting = starting
       .then(async () => {
@@ -110,13 +127,13 @@ async function runInDirectory(
         if (previous === null || stopping !== null) return;
         clockInternals?.nodes.delete(previous.node);
         await previous.stop();
-        current = await open(previous.bound.port);
+        current = (await reopen(previous.bound.port)) ?? previous;
         // The host program may have stopped the node in the meantime.
         if (stopping === null) clockInternals?.nodes.add(current.node);
       })
       .catch((error) => {
-        failure ??= error instanceof Error ? error : new Error(String(error));
         log.error({ error: String(error) }, 'the node could not restart');
+        if (failure === null && stopping === null) fail(error instanceof Error ? error : new Error(String(error)));
       });
   };
   /** Returns the current node, which is a new instance after a restart. */

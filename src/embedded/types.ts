@@ -39,8 +39,8 @@ export interface NodeOptions {
   /** Receives the node's log entries. By default, warnings and errors are written to stderr. */
   readonly log?: (entry: LogEntry) => void;
   /**
-   * Called if the node detected an internal error and has stopped. Your program keeps running. All acknowledged writes
-   * are on disk, and another `startNode` on the same directory resumes from them.
+   * Called if the node has stopped after an internal error or a failed restart. Your program keeps running. All
+   * acknowledged writes are on disk, and another `startNode` on the same directory resumes from them.
    */
   readonly onFailed?: (error: Error) => void;
 }
