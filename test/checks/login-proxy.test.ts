@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
@@ -15,6 +17,7 @@ import { reservePort } from '../harness/ports.ts';
 import { NEVER_DUE } from '../harness/schedules.ts';
 import { openSink, type Sink } from '../harness/sink.ts';
 import { waitFor } from '../harness/wait.ts';
+import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
 import { ROOT } from '../support/project-files.ts';
 import { openBrowser, openPage } from '../ui/browser.ts';
 
@@ -25,12 +28,15 @@ const WITH_TOKEN = { XCRON_API_TOKEN: TOKEN };
 const LOGIN = { username: 'ada', password: 'analytical' };
 const [, LOCATION = ''] = /```nginx\n(.*?)```/s.exec(readFileSync(join(ROOT, 'docs/security.md'), 'utf8')) ?? [];
 
+/** Chromium sends no `Sec-Fetch-Site` to such a name over plain HTTP, unlike to a loopback address. */
+const SITE = 'example.test';
+
 const folder = mkdtempSync(join(tmpdir(), 'xcron-login-proxy-'));
 let browser: Browser;
 let sink: Sink;
 
 before(async () => {
-  browser = await openBrowser();
+  browser = await openBrowser(SITE);
   sink = await openSink();
 });
 after(async () => {
@@ -40,7 +46,7 @@ after(async () => {
 });
 
 /** A file named after a status makes nginx respond as if a single sign-on session had expired. */
-const formatConfig = (directory: string, port: number, location: string): string => `
+const formatConfig = (directory: string, port: number, location: string, isSecure: boolean): string => `
 daemon off;
 master_process off;
 pid nginx.pid;
@@ -50,21 +56,30 @@ http {
   log_format statuses '$status $request_uri';
   access_log access.log statuses;
   server {
-    listen 127.0.0.1:${port};
+    listen 127.0.0.1:${port}${isSecure ? ' ssl; ssl_certificate cert.pem; ssl_certificate_key key.pem' : ''};
     if (-f ${directory}/302) { return 302 /login; }
     if (-f ${directory}/401) { return 401; }
     ${location.replace('/etc/nginx', directory)}
   }
 }`;
 
-async function deploy(t: TestContext, environment: Record<string, string>, location = LOCATION) {
+async function deploy(
+  t: TestContext,
+  environment: Record<string, string>,
+  location = LOCATION,
+  site = 'http://127.0.0.1',
+) {
   const directory = mkdtempSync(join(folder, 'proxy-'));
   const node = await startNodeProcess(mkdtempSync(join(folder, 'node-')), { environment });
   t.after(() => node.kill('SIGKILL'));
   const port = await reservePort();
   const [head, tail] = location.split('http://127.0.0.1:8000');
   assert.ok(tail, 'the manual proxies to the default address');
-  writeFileSync(join(directory, 'nginx.conf'), formatConfig(directory, port, head + node.url + tail));
+  const isSecure = site.startsWith('https:');
+  writeFileSync(join(directory, 'nginx.conf'), formatConfig(directory, port, head + node.url + tail, isSecure));
+  const { cert, key } = createSelfSigned(`xcron.${SITE}`);
+  writeFileSync(join(directory, 'cert.pem'), cert);
+  writeFileSync(join(directory, 'key.pem'), key);
   writeFileSync(join(directory, 'htpasswd'), `${LOGIN.username}:{PLAIN}${LOGIN.password}\n`);
   const nginx = spawn(programOf(NGINX), ['-p', directory, '-c', 'nginx.conf', '-e', 'nginx.log'], { stdio: 'ignore' });
   await once(nginx, 'spawn');
@@ -82,12 +97,12 @@ async function deploy(t: TestContext, environment: Record<string, string>, locat
   );
   const post = (path: string, body: object) =>
     sendJson('POST', `${node.url}/v1/${path}`, body, { authorization: `Bearer ${TOKEN}` });
-  const url = `http://127.0.0.1:${port}/scheduler/`;
+  const url = `${site}:${port}/scheduler/`;
   return {
     url,
     post,
     createTask: (name: string) => post('tasks', { name, schedule: NEVER_DUE, callback: { url: sink.url } }),
-    open: (path: string) => openPage(t, browser, url + path, { httpCredentials: LOGIN }),
+    open: (path: string) => openPage(t, browser, url + path, { httpCredentials: LOGIN, ignoreHTTPSErrors: true }),
     readAccessLog: () => read('access.log'),
     expireLogin: (status: string) => writeFileSync(join(directory, status), ''),
   };
@@ -145,6 +160,49 @@ for (const [name, environment, location] of [
     assert.deepEqual(pageErrors, []);
   });
 }
+
+/** Starts a server of empty pages, and returns its port. */
+async function serveOtherPages(t: TestContext): Promise<number> {
+  const server = createServer((_request, response) => response.writeHead(200, { 'content-type': 'text/html' }).end());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
+for (const scheme of ['http', 'https'])
+  for (const keepsHost of [true, false])
+    test(`over ${scheme}, ${keepsHost ? 'with' : 'without'} the browser's Host, only the dashboard and a trusted origin can post`, async (t) => {
+      const port = await serveOtherPages(t);
+      const trusted = `http://admin.${SITE}:${port}`;
+      const sibling = `http://wiki.${SITE}:${port}`;
+      // A login by cookie is the same for the node: the proxy adds the token to every request of the browser.
+      const location = LOCATION.replace(/auth_basic.*/g, '')
+        .replace('$http_host', keepsHost ? '$http_host' : '$proxy_host')
+        .replace('""', `"Bearer ${TOKEN}"; add_header Access-Control-Allow-Origin ${trusted} always`);
+      const environment = { ...WITH_TOKEN, XCRON_HTTP_TRUSTED_ORIGINS: trusted };
+      const { url, createTask, open, readAccessLog } = await deploy(
+        t,
+        environment,
+        location,
+        `${scheme}://xcron.${SITE}`,
+      );
+      const { id } = await createTask('report');
+      const { page } = await open(`#/tasks/${id}`);
+      const other = await page.context().newPage();
+      await other.goto(sibling);
+      for (const path of [`v1/tasks/${id}/pause`, 'v1/cluster/pause']) {
+        await other.evaluate(`fetch('${url}${path}', { method: 'POST', mode: 'no-cors' }).then(() => {})`);
+        await waitFor(() => readAccessLog().includes(path), readAccessLog);
+        assert.ok(readAccessLog().includes(`403 /scheduler/${path}`), readAccessLog());
+      }
+
+      await renameTask(page);
+      await page.getByRole('button', { name: 'Pause', exact: true }).click();
+      await page.getByRole('button', { name: 'Resume', exact: true }).waitFor();
+      await other.goto(trusted);
+      const resume = `fetch('${url}v1/tasks/${id}/resume', { method: 'POST' }).then(({ status }) => status)`;
+      assert.equal(await other.evaluate(resume), 200);
+    });
 
 for (const status of ['302', '401']) {
   test(`after a ${status} from the proxy, the dashboard and the debugger ask for a reload and keep their state`, async (t) => {

@@ -60,7 +60,7 @@ export async function startTenantNode(
   }
   const createToken = async (name: string, grant: object): Promise<string> =>
     (await call<{ token: string }>(ROOT_TOKEN, 'POST', '/v1/tokens', { name, role: 'editor', ...grant })).token;
-  return { clock, target, received, secretsDir, send, call, createToken };
+  return { url: node.url, clock, target, received, secretsDir, send, call, createToken };
 }
 
 export type TenantNode = Awaited<ReturnType<typeof startTenantNode>>;

@@ -10,12 +10,17 @@ import { ROOT } from '../support/project-files.ts';
 if (!(await ensureBuilt(ROOT, console.error, [PAGES]))) throw new Error('the dashboard could not be built');
 
 /** Launches a real Chromium that cannot reach any other machine. */
-export async function openBrowser(): Promise<Browser> {
+export async function openBrowser(loopbackSite?: string): Promise<Browser> {
+  const alias = loopbackSite === undefined ? '' : `MAP *.${loopbackSite} 127.0.0.1, `;
   return chromium.launch({
     executablePath: programOf(CHROMIUM),
     // Chromium cannot use its sandbox as root, which is acceptable because it opens only our own pages. Name resolution
     // is disabled for everything but loopback.
-    args: ['--no-sandbox', '--disable-dev-shm-usage', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
+    args: [
+      '--no-sandbox',
+      '--disable-dev-shm-usage',
+      `--host-resolver-rules=${alias}MAP * ~NOTFOUND, EXCLUDE 127.0.0.1`,
+    ],
   });
 }
 

@@ -52,6 +52,8 @@ export interface ApiRoute {
   readonly bodyOptional?: true;
   /** Where the route takes `dry_run`. A dry run is a read, so it gets `ApiRequest.signal`. */
   readonly dryRunIn?: 'query' | 'body';
+  /** The dry run shows only what a viewer can read, so it needs no higher role. */
+  readonly allowsViewerDryRun?: true;
   /** A write that gets a `signal`, which it may use until its first change. */
   readonly startsWithSearch?: true;
   readonly headers?: readonly HeaderParameter[];

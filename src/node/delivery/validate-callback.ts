@@ -35,6 +35,20 @@ export interface CallbackRules extends Omit<FieldValidators, 'readInstant'> {
 export const scopeCallbackRules = (rules: CallbackRules, namespace: string | undefined): CallbackRules =>
   rules.forNamespace?.(namespace) ?? rules;
 
+/** A viewer cannot read the node's secrets, credentials, allowed networks or mail settings, so these rules use none. */
+export const VIEWER_RULES: CallbackRules = {
+  validateUrl(url) {
+    const checked = checkCallbackUrl(url, null);
+    return checked.ok ? null : checked.error.message;
+  },
+  validateMailUrl: () => null,
+  validateHeaders(headers) {
+    const checked = checkCallbackHeaders(headers, () => null);
+    return checked.ok ? [] : checked.error;
+  },
+  validateSignature: () => null,
+};
+
 interface CallbackGuardOptions {
   /** True if this node's own HTTP server listens only on loopback. */
   readonly allowLoopback: boolean;

@@ -116,7 +116,6 @@ export const EXCEPTIONS = {
  * its row, and the type checker finds the code to delete.
  */
 export const OPEN_FAULTS = {
-  dryRunInQuery: 'Some writes ignore `dry_run` in the query, and take effect.',
   respellingIsNewSchedule:
     'Another spelling of a schedule counts as a new one: overdue runs vanish, and a backfill is refused.',
 };

@@ -46,14 +46,20 @@ export function createHandlerDepsProvider(
 export const getRequiredRole = ({ role, method }: Pick<ApiRoute, 'role' | 'method'>): Role =>
   role ?? (method === 'GET' ? 'viewer' : 'editor');
 
+/**
+ * `isViewerDryRun` admits a viewer to a write route. That excludes a viewer with tags, because a dry run shows which keys
+ * the other tasks hold.
+ */
 export function authorize(
   route: ApiRoute,
   { role, tags, namespace }: Caller,
   { params, query }: Pick<ApiRequest, 'params' | 'query'>,
+  isViewerDryRun = false,
 ): ApiError | null {
   const pathNamespace = params.namespace;
   const needed = getRequiredRole(route);
-  if (!hasRole(role, needed))
+  const isAdmittedViewer = isViewerDryRun && role === 'viewer' && tags === null;
+  if (!isAdmittedViewer && !hasRole(role, needed))
     return apiError('forbidden', `this request requires the role ${needed}, but your token has ${role}`);
   if (pathNamespace !== undefined && !isNamespace(pathNamespace))
     return fieldError('validation_failed', '/namespace', NAMESPACE_FORMAT_MESSAGE);

@@ -26,7 +26,7 @@ export function getReadSignal(
   return controller.signal;
 }
 
-function isDryRun({ dryRunIn }: ApiRoute, query: ApiRequest['query'], json: ApiRequest['json']): boolean {
+export function isDryRun({ dryRunIn }: ApiRoute, query: ApiRequest['query'], json: ApiRequest['json']): boolean {
   if (dryRunIn === 'query') return query.dry_run === 'true';
   return dryRunIn === 'body' && (json?.value as { readonly dry_run?: boolean } | undefined)?.dry_run === true;
 }

@@ -73,10 +73,10 @@ function unknownFieldError(path: string, name: string, known: readonly string[])
   return { path: `${path}/${truncateName(escapeJsonPointer(name))}`, message: `is not a known field${hint}` };
 }
 
-const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_ ]/g, '');
+export const normalizeName = (name: string): string => name.toLowerCase().replace(/[-_ ]/g, '');
 
 const REPORTED_NAME_CHARS_MAX = 64;
-const truncateName = (name: string): string =>
+export const truncateName = (name: string): string =>
   name.length <= REPORTED_NAME_CHARS_MAX ? name : `${name.slice(0, REPORTED_NAME_CHARS_MAX)}…`;
 
 const TYPE_LABELS: Readonly<Record<string, string>> = {

@@ -123,9 +123,9 @@ const refuseTooLong = (chars: number) =>
 /**
  * Validates the URL of a new task. IP addresses are checked immediately, in every notation: the WHATWG parser turns
  * `2130706433` and `0x7f.1` into 127.0.0.1. A host name is checked each time it is resolved for a connection, because
- * its addresses may change.
+ * its addresses may change. Without `rules`, every address is accepted.
  */
-export function checkCallbackUrl(text: string, rules: AddressRules): Result<CallbackUrl, CallbackUrlError> {
+export function checkCallbackUrl(text: string, rules: AddressRules | null): Result<CallbackUrl, CallbackUrlError> {
   const parsed = parseCallbackUrl(text);
   if (!parsed.ok) return parsed;
   if (parsed.value.kind === 'mail')
@@ -138,7 +138,7 @@ export function checkCallbackUrl(text: string, rules: AddressRules): Result<Call
     );
   }
   const { hostname, port } = parsed.value;
-  const reason = findHostDenyReason(hostname, port, rules);
+  const reason = rules && findHostDenyReason(hostname, port, rules);
   if (reason !== null) {
     const isOwnHost = isIP(hostname) === 0 ? isLocalhost(hostname) : isLoopback(hostname);
     const sentences = [`${hostname} port ${port} may not be called: ${reason}`];

@@ -146,8 +146,7 @@ test('a read stops when its client disconnects', (t) => {
     });
 
     await t.test('a write finishes', async () => {
-      // This route takes `dry_run` from its body, so the query does not make the request a read.
-      const request = 'POST /v1/tasks/bulk/pause?dry_run=true';
+      const request = 'POST /v1/tasks/bulk/pause';
       const { end, steps } = await abandon({ request, body: { filter: { tag: 'many' } }, during: 'listTasks' });
       const paused = await node.read('tasks', { filter: { state: 'paused' }, after: null, limit: TASKS });
       assert.deepEqual([end, steps > 1, paused.ok && paused.value.length], ['completed', true, 1_000]);

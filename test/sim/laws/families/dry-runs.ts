@@ -20,8 +20,7 @@ const readMember = ({ json }: Reply, name: string): unknown => (isRecord(json) ?
 
 function sendDryRun(play: Play, place: Place, method: Method, path: string, body?: object): Promise<Reply> {
   // The list of a calendar's days has no room for a field.
-  if (Array.isArray(body) || (place === 'query' && !isExcused('dryRunInQuery')))
-    return play.ask(method, `${path}?dry_run=true`, body);
+  if (Array.isArray(body) || place === 'query') return play.ask(method, `${path}?dry_run=true`, body);
   return play.ask(method, path, { ...body, dry_run: true });
 }
 

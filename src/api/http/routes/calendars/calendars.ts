@@ -128,7 +128,9 @@ const setCalendar = defineRoute({
     keep_past: Type.Optional(
       enumSchema(['true', 'false'], '`true` keeps all past days, and accepts a calendar without a future day.'),
     ),
-    dry_run: Type.Optional(enumSchema(['true', 'false'], '`true` returns the result without storing the calendar.')),
+    dry_run: Type.Optional(
+      enumSchema(['true', 'false'], '`true` returns the result without storing the calendar. A viewer may do that.'),
+    ),
   }),
   headers: WRITE_HEADERS,
   body: Type.Array(Type.String({ pattern: DATE_OR_RANGE_PATTERN }), {
@@ -138,6 +140,7 @@ const setCalendar = defineRoute({
       'Valid dates, such as `2038-01-01`, and ranges with the earlier day first, such as `2038-12-24/2038-12-26`. At least one must be in the future. An object with `days` and `workdays`, as GET returns it, is also accepted. Objects in a list are read like the rows of a CSV file.',
   }),
   dryRunIn: 'query',
+  allowsViewerDryRun: true,
   file: {
     'text/calendar':
       'An .ics file with all-day events. Recurring events are expanded for ten years, and marked observances are omitted.',

@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { ROOT_TOKEN, startTenantNode } from '../../support/tenant-node.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
+
+test('apply --dry-run prints the same plan for a viewer as for an admin', async (t) => {
+  const node = await startTenantNode(t);
+  const viewer = await node.createToken('viewer', { role: 'viewer' });
+  const file = join(createTemporaryDirectory(t), 'tasks.json');
+  const apply = (token: string, ...flags: string[]) =>
+    runCliInProcess(['apply', file, '--prune', ...flags, '--server', node.url], { XCRON_API_TOKEN: token });
+  const task = (key: string, schedule = '@daily') => ({ key, schedule, callback: { url: `${node.target}/${key}` } });
+  writeFileSync(file, JSON.stringify({ set: 's', tasks: [task('same'), task('changed'), task('pruned')] }));
+  await apply(ROOT_TOKEN);
+  const tasks = [task('same'), task('changed', '@hourly'), { ...task('new'), except: ['days'], limit: 'mail' }];
+  const settings = { calendars: [{ name: 'days', days: ['2099-01-01'] }], limits: [{ name: 'mail', concurrency: 1 }] };
+  writeFileSync(file, JSON.stringify({ set: 's', tasks, ...settings }));
+  const plan = await apply(ROOT_TOKEN, '--dry-run');
+  assert.match(JSON.stringify(plan), /1 created · 1 changed · 1 unchanged/);
+  assert.deepEqual(await apply(viewer, '--dry-run'), plan);
+  assert.match(JSON.stringify(await apply(viewer)), /requires the role editor/);
+  assert.deepEqual(await apply(ROOT_TOKEN, '--dry-run'), plan);
+});
+
+test("a viewer's dry run writes nothing, and shows neither the node's secrets nor tasks outside its scope", async (t) => {
+  const node = await startTenantNode(t, { known: 'a-value' });
+  const viewer = await node.createToken('viewer', { role: 'viewer' });
+  const tagged = await node.createToken('tagged', { role: 'viewer', tags: ['a'] });
+  const tenant = await node.createToken('tenant', { role: 'viewer', namespace: 'shop' });
+  const task = { key: 'a', schedule: '@daily', callback: { url: node.target } };
+  const send = (token: string, body: object, path = '/v1/tasks/bulk') =>
+    node.send(token, { method: 'POST', path, body: { tasks: [task], dry_run: true, ...body } });
+  const calendar = { method: 'PUT', path: '/v1/calendars/days?dry_run=false', body: ['2099-01-01'] };
+  for (const refused of [
+    await send(viewer, { dry_run: false }),
+    await send(viewer, { dry_run: 'true' }),
+    await send(viewer, { dry_run: undefined }, '/v1/tasks/bulk?dry_run=true'),
+    await send(tagged, {}),
+    await send(tenant, {}, '/v1/namespaces/other/tasks/bulk'),
+    await node.send(viewer, calendar),
+  ])
+    assert.equal(refused.status, 403, refused.text);
+
+  const absent = await send(tenant, {});
+  await node.call(ROOT_TOKEN, 'POST', '/v1/tasks', task);
+  assert.deepEqual(await send(tenant, {}), absent);
+  assert.match((await send(tenant, {}, '/v1/namespaces/shop/tasks/bulk')).text, /"created"/);
+
+  const probe = (token: string, name: string) => {
+    const reference = `\${secret:${name}}`;
+    const callback = { url: `${node.target}/${reference}`, headers: { 'x-key': reference } };
+    return send(token, { tasks: [{ ...task, callback, signature: name }] });
+  };
+  assert.match((await probe(viewer, 'known')).text, /"result":"changed"/);
+  assert.deepEqual(await probe(viewer, 'missing'), await probe(viewer, 'known'));
+  assert.match((await probe(ROOT_TOKEN, 'missing')).text, /"refused"/);
+  const malformed = { ...task, callback: { url: 'ftp://127.0.0.1/' } };
+  assert.match((await send(viewer, { tasks: [malformed] })).text, /"refused"/);
+});
