@@ -94,7 +94,7 @@ describe('the resource pages in a browser', () => {
       .getByText(/\/sync\/\* since .+ \(HTTP 502\)/)
       .waitFor();
     await page.getByRole('button', { name: 'Retry now' }).click();
-    await page.getByText(/^Retried /).waitFor();
+    await page.getByText(/^Retry requested .*Retry-After.*"xcron task retry ID RUN"/).waitFor();
   });
 
   test('a limit shows the run that holds its slot, and a calendar its days and tasks', async (t) => {

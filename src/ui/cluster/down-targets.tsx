@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { type CallbackOwner, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { targetCoversUrl } from '../../tasks/retries/outage.ts';
+import { TARGET_RETRY_NOTE } from '../../tasks/retries/target-retry-note.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { Target, TargetList } from '../api/responses.ts';
@@ -88,7 +89,7 @@ function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
       <span class="small quiet" role="status">
         {triedAt === null ? null : (
           <>
-            retried <Timestamp at={triedAt} />
+            Retry requested <Timestamp at={triedAt} />. {TARGET_RETRY_NOTE}
           </>
         )}
       </span>

@@ -81,8 +81,11 @@ test('target retry reports the state of each target and the number of waiting ru
     runCliInProcess(['target', 'retry', 'api.example/billing', '--server', node.url, ...more]);
   for (const [targets, out] of [
     [[], 'no runs are waiting for api.example/billing, and it is not known to be down'],
-    [[down], 'https://api.example/billing/* is being retried now, for 329 runs'],
-    [[{ ...down, state: 'up' }], 'https://api.example/billing/* is being retried now, for 329 runs'],
+    [[down], 'https://api.example/billing/* has 329 runs waiting; those that may be sent early are retried now'],
+    [
+      [{ ...down, state: 'up' }],
+      'https://api.example/billing/* has 329 runs waiting; those that may be sent early are retried now',
+    ],
     [[{ ...down, waiting: 0 }], 'https://api.example/billing/* is down, and no runs are waiting for it'],
     [[{ ...down, state: 'returning' }], 'https://api.example/billing/* has recovered; left to send: 329 runs'],
   ] as const) {
@@ -90,6 +93,7 @@ test('target retry reports the state of each target and the number of waiting ru
     const result = await retry();
     assert.deepEqual([result.code, result.out], [0, out]);
     assert.equal(result.err.includes('xcron task retry --target'), targets.length === 0);
+    assert.equal(result.err.includes('xcron task retry ID RUN'), out.includes('329 runs'));
   }
   assert.deepEqual(JSON.parse((await retry('--json')).out), { items, more: false });
   const { method, url, body } = node.requests.at(-1) ?? {};
