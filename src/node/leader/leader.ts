@@ -15,6 +15,7 @@ import { FAILOVER_GRACE_MS, NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts'
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import type { HolderStatus } from '../scheduler/senders/sender-pool.ts';
 import { SUCCESS_MONITOR_NAME } from './alerts/success-monitor.ts';
+import type { DowntimeRecorder } from './cluster-history/downtime-recorder.ts';
 import { adoptOpenClaims, reclaimLostClaims } from './failover.ts';
 import { LOST_CLAIMS_POLL_INTERVAL_MS } from './limits.ts';
 import { type LeaderService, type NextDelayMs, ServiceRunner } from './service-runner.ts';
@@ -23,6 +24,7 @@ export interface LeaderOptions
   extends Pick<NodeContext, 'identity' | 'projection' | 'replica' | 'clock' | 'machineHost' | 'failed'> {
   readonly scheduler: Scheduler;
   readonly services: readonly LeaderService[];
+  readonly downtime: Pick<DowntimeRecorder, 'findDowntimeStartMs'>;
   readonly planner: Pick<SchedulePlanner, 'tzdata'>;
   readonly decideResult: OutcomeDecider;
   /** Whether this node reports the size of its disk. */
@@ -64,6 +66,7 @@ export class Leader {
     const { projection, replica, scheduler, machineHost, onStarted, failed } = this.#options;
     this.stop();
     this.#termStartedAtMs = this.#options.clock.monotonicMs();
+    const downSinceMs = this.#options.downtime.findDowntimeStartMs();
     let staleClaims: readonly RunRef[] = [];
     const machine = leaderTermMachine.provide({
       actors: {
@@ -82,7 +85,7 @@ export class Leader {
         startScheduler() {
           // An action that throws would leave the actor without ever ending the term.
           try {
-            scheduler.start(replica.core.role.context.term);
+            scheduler.start(replica.core.role.context.term, downSinceMs);
             onStarted();
           } catch (error) {
             failed(error as Error);

@@ -41,8 +41,8 @@ export interface QueuedStatus {
 
 /**
  * The leader and the sender each store the waits of an attempt only if they add up to this. Until then the waits are in
- * memory, so those on an earlier leader or a lost node have no recorded reason. Neither do downtime and the wait for
- * a worker's next poll.
+ * memory, so those on an earlier leader or a lost node have no recorded reason. Neither do a stall of the leader and the
+ * wait for a worker's next poll.
  */
 export const RECORDED_WAIT_MIN_MS = 500;
 
@@ -123,7 +123,7 @@ export function describeWaitCause({
     case 'paused':
       return 'during a pause';
     case 'no_leader':
-      return 'while the cluster had no leader';
+      return 'while xcron was down or had no leader';
     case 'no_sender':
       return 'with no node available to send';
     case null:

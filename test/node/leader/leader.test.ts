@@ -30,6 +30,7 @@ function createLeader(overrides: Pick<LeaderOptions, 'projection' | 'replica' | 
     decideResult: (task, execution, outcome) =>
       decideOutcome(task, execution, outcome, { nowMs: systemClock.nowMs(), random: 0.5 }),
     services: [],
+    downtime: { findDowntimeStartMs: () => Number.POSITIVE_INFINITY },
     hasDisk: false,
     onReclaimed() {},
     onAttemptLost() {},

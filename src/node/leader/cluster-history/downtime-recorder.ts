@@ -19,7 +19,7 @@ import type { TaskId } from '../../../tasks/task.ts';
 import type { DowntimeWitness } from '../../downtime/downtime-witness.ts';
 import type { NodeContext } from '../../replication/node-context.ts';
 import { NODE_LOST_TIMEOUT_MS } from '../../scheduler/limits.ts';
-import { RECORDED_STALL_MS_MIN } from '../limits.ts';
+import { LEADER_MARK_LAG_MS, RECORDED_STALL_MS_MIN } from '../limits.ts';
 
 interface DowntimeRecorderOptions extends Pick<NodeContext, 'identity' | 'core' | 'meta' | 'clock' | 'replica'> {
   readonly witness: DowntimeWitness;
@@ -55,6 +55,13 @@ export class DowntimeRecorder {
   accountForElection(election: Omit<LeaderElected, 'silentMs'>): DowntimeAccount {
     const silentMs = this.#measureLeaderlessMs();
     return this.#account({ ...election, silentMs }, silentMs, isUpperBound(election));
+  }
+
+  /** Returns when the downtime before this term began, or Infinity if that is unknown. Call it as the term starts. */
+  findDowntimeStartMs(): number {
+    const { witness, clock } = this.#options;
+    if (witness.marks.adoptNewest() === null) return Number.POSITIVE_INFINITY;
+    return clock.nowMs() - this.#measureLeaderlessMs() + LEADER_MARK_LAG_MS;
   }
 
   /** Returns the account of a stall that caused no election. If there was none, it advances the mark. */
