@@ -40,6 +40,7 @@ type jobReceipt struct {
 	NextAt    *time.Time `json:"next_at"`
 	Duplicate bool
 	Version   *int
+	Warnings  []string
 	Error     *Error
 }
 
@@ -187,6 +188,7 @@ func (j *JobType[T, R]) sendRequest(ctx context.Context, entries []*batchEntry[R
 		switch entry := entries[at]; {
 		case receipt.Error == nil:
 			entry.succeed(j.app.client, receipt)
+			logWarnings(j.taskName()+":"+entry.options.Key, receipt.Warnings)
 			if entry.options.firstPayloadWins() {
 				writes[entry.options.orderKey()] = lastWrite{sentAt, entry.options, &resp.Items[at]}
 			}

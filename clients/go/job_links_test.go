@@ -165,3 +165,13 @@ func TestChainIsRegisteredOnceTheQuotaHasRoom(t *testing.T) {
 	until(t, func() bool { _, err := client.Get(ctx, "key:full:a"); return err == nil })
 	equal(t, len(reported), 0)
 }
+
+func TestEnqueueLogsTheWarningsAboutItsCron(t *testing.T) {
+	report := Define(NewApp(nodes, "monthly"), "report", func(context.Context, *Job[None]) error { return nil }, nil)
+	defer func() { must(report.Cancel(ctx, "acme")) }()
+	schedule := func(cron string) string {
+		return logOf(func() { must(report.Enqueue(ctx, None{}, &EnqueueOptions{Key: "acme", Cron: cron})) })
+	}
+	equal(t, strings.Contains(schedule("0 19 1-7 * +3"), "monthly:"), false)
+	contains(t, schedule("0 19 1-7 * 3"), "xcron: monthly:report:acme: the schedule runs on each of the listed days")
+}

@@ -86,7 +86,7 @@ func (a *App) prune(ctx context.Context, results map[string]string) error {
 		if err != nil {
 			return err
 		}
-		logWarnings(cancelled)
+		logWarnings(cancelled.Key, cancelled.Warnings)
 		results[key] = "pruned"
 	}
 	return nil
@@ -99,12 +99,12 @@ func (a *App) register(ctx context.Context, task NewTask) (Task, string, error) 
 	} else if result == "changed" {
 		log.Printf("xcron: changed the schedule of the job %s, which is now %q", task.Key, task.Schedule)
 	}
-	logWarnings(stored)
+	logWarnings(stored.Key, stored.Warnings)
 	return stored, result, nil
 }
 
-func logWarnings(task Task) {
-	for _, warning := range task.Warnings {
-		log.Printf("xcron: %s: %s", task.Key, warning)
+func logWarnings(key string, warnings []string) {
+	for _, warning := range warnings {
+		log.Printf("xcron: %s: %s", key, warning)
 	}
 }

@@ -69,6 +69,15 @@ class Jobs(AppTestCase):
         self.assertIn('sink:load: "source:extract" is paused', written)
         self.assertIn('source:extract: these tasks run after "source:extract"', cancelled)
 
+    def test_schedule_logs_warnings(self) -> None:
+        report = xcron.App("monthly", nodes).job(name="report")(echo)
+        self.addCleanup(report.cancel, "acme")
+        with self.assertLogs("xcron") as logs:
+            report.schedule(key="acme", cron="0 19 1-7 * +3")
+            report.schedule(key="acme", cron="0 19 1-7 * 3")
+        (logged,) = logs.output
+        self.assertRegex(logged, "monthly:report:acme: .* every Wednesday")
+
     def test_an_empty_after_is_not_sent(self) -> None:
         define(self.app, a={"schedule": DISTANT_CRON, "after": []}, b={"schedule": DISTANT_CRON, "after": None})
         with patch.object(nodes, "put", wraps=nodes.put) as put:

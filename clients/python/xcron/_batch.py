@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from ._client import Client
 from ._enqueued_job import EnqueuedJob
+from ._error_reporting import _log
 from ._errors import XcronError
 from ._key_order import _KeyState, _Receipt
 
@@ -122,6 +124,9 @@ def _send_request(client: Client, entries: Sequence[_Entry]) -> dict[_Entry, Xcr
             entry.outcome = EnqueuedJob(
                 receipt["id"], receipt["next_at"], receipt["run"], client, is_duplicate, version
             )
+            for warning in receipt.get("warnings", ()):
+                job = json.loads(entry.content)
+                _log.warning("%s:%s:%s: %s", job["app"], job["job"], job["key"], warning)
         elif (error := XcronError(receipt["error"]["detail"], receipt["error"])).status in (503, 504):
             entry.fail_temporarily(error)
             retried[entry] = error

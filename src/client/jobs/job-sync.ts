@@ -67,7 +67,7 @@ async function listRemovedSchedules(
   return removed;
 }
 
-function logWarnings(key: string, { warnings = [] }: Task): void {
+export function logWarnings(key: string, { warnings = [] }: Pick<Task, 'warnings'>): void {
   for (const warning of warnings) console.warn(`xcron: ${key}: ${warning}`);
 }
 

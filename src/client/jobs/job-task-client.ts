@@ -30,6 +30,8 @@ export interface JobReceipt {
   readonly duplicate?: true;
   /** Identifies the call among those of its key, for a cancellation. */
   readonly version?: number;
+  /** Why the `cron` of the job probably does not have the intended effect. */
+  readonly warnings?: readonly string[];
 }
 
 /** An item in the response of `POST /v1/jobs/results`. */

@@ -159,3 +159,12 @@ test('a worker starts while its chain exceeds the quota, and registers the chain
     await worker.stop();
   }
 });
+
+test('schedule() logs the warnings about its cron expression', async (t) => {
+  const { client, warnings } = await start(t);
+  const { report } = client.app('monthly', { report: defineJob('report', { run }) });
+  await report.schedule(undefined, { key: 'acme', cron: '0 19 1-7 * +3' });
+  assert.deepEqual(warnings, []);
+  await report.schedule(undefined, { key: 'acme', cron: '0 19 1-7 * 3' });
+  assert.match(warnings.join('\n'), /^xcron: monthly:report:acme: .*write "0 19 1-7 \* \+3"$/);
+});

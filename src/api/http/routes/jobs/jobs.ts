@@ -5,6 +5,7 @@ import { extractRawJsonItems } from '../../../../lib/text/json-span.ts';
 import type { SubmitOutcome } from '../../../../node/rpc/outcomes.ts';
 import { bindToRequest } from '../../../../node/service/client-request.ts';
 import { createLruMap } from '../../../../schedule/lru-map.ts';
+import { listScheduleWarnings } from '../../../../schedule/schedule-warnings.ts';
 import type { CreateTask, JobReceipt } from '../../../../tasks/decide/command.ts';
 import type { JobCall } from '../../../../tasks/jobs/duplicates.ts';
 import {
@@ -16,6 +17,7 @@ import {
 import { COMMAND_RESULT_RETENTION_MS } from '../../../../tasks/limits.ts';
 import { getCurrentRun } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import { isInherited } from '../../../../tasks/upstream/upstream.ts';
 import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { BULK_WRITE_BATCH_SIZE, CACHED_JOB_SETTINGS_MAX } from '../../limits.ts';
 import { createJobParser, type DraftCache, type JobRequest, toJobError } from '../../requests/job-request.ts';
@@ -53,6 +55,11 @@ const resultSchema = closedObject({
     Type.Integer({
       description:
         'For `POST /v1/jobs/{id}/cancel`, if the call has a key and is no duplicate. 0 if it has no job to cancel.',
+    }),
+  ),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Why the `cron` of the job probably does not have the intended effect. Absent if there are none.',
     }),
   ),
   error: Type.Optional(problemSchema),
@@ -156,8 +163,9 @@ function submitJobs(
     if (!('outcome' in result)) return ok(result);
     if (result.outcome === 'committed') {
       const { task } = result;
-      const receipt = toReceipt(task, result.receipt);
-      if (command.type === 'CreateTask' || receipt.duplicate) return ok(receipt);
+      const stored = toReceipt(task, result.receipt);
+      if (command.type === 'CreateTask' || stored.duplicate) return ok(stored);
+      const receipt = item.cron === undefined ? stored : addScheduleWarnings(stored, task);
       const isCurrent = receipt.run === getCurrentRun(task);
       const isOwner = isCurrent && matchesCall(task, command.draft, item.at !== undefined);
       if (isOwner && mayRunFormerPayload(task)) {
@@ -182,4 +190,9 @@ function toReceipt(task: TaskSummary, stored?: JobReceipt): Receipt {
   const isPending = nextAtMs !== null && state !== 'paused' && run > runCount;
   const receipt: Receipt = { id: taskId, run, next_at: isPending ? toTimestamp(nextAtMs) : null };
   return stored?.isDuplicate ? { ...receipt, duplicate: true } : receipt;
+}
+
+function addScheduleWarnings(receipt: Receipt, { definition: { schedule } }: TaskSummary): Receipt {
+  const warnings = isInherited(schedule) ? [] : listScheduleWarnings(schedule);
+  return warnings.length === 0 ? receipt : { ...receipt, warnings: [...warnings] };
 }
