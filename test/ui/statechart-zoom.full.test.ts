@@ -56,6 +56,12 @@ describe('fitting and zooming a statechart', { timeout: 300_000 }, () => {
     }
   });
 
+  test('a chart with dashed boxes has a legend', async (t) => {
+    const page = await openChart(t, 1280);
+    assert.ok((await page.locator('.statechart-group').count()) > 0);
+    assert.ok(await page.getByText('An arrow from a dashed box').isVisible());
+  });
+
   test('the buttons and the keys zoom and fit', async (t) => {
     const page = await openChart(t, 1280);
     const fitted = await measure(page, '.statechart svg');

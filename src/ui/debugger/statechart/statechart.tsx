@@ -83,6 +83,9 @@ function ZoomableDiagram({ children, ...props }: DiagramProps & { readonly child
       >
         <Diagram {...props} width={zoom.width} />
       </section>
+      {chart.groups.length === 0 ? null : (
+        <p class="statechart-legend">An arrow from a dashed box applies to every state inside it.</p>
+      )}
       <div class="statechart-controls">
         {children}
         <Button kind="plain" label="Zoom out" onClick={zoom.zoomOut}>
