@@ -1,6 +1,6 @@
 import { formatTarget } from '../callbacks/target-filter.ts';
 import { describeAttemptError } from '../runs/attempt-errors.ts';
-import { describeBlockCause } from '../upstream/upstream.ts';
+import { describeBlockCause, describeMissingUpstream } from '../upstream/upstream.ts';
 import type { CauseKind } from './health-states.ts';
 
 /** The fields of an incident in `GET /v1/health` that its title is made of. */
@@ -15,6 +15,7 @@ interface ReportedIncident {
   readonly interrupted?: boolean;
   readonly long_requests?: string;
   readonly upstream?: string;
+  readonly missing_upstream?: string;
   readonly task_count: number;
   readonly tasks: readonly {
     readonly id: string;
@@ -40,6 +41,9 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'no_worker':
       return incident.heartbeats_stopped ? `No heartbeat from running jobs: ${name}` : `No worker connected: ${name}`;
     case 'failed_runs':
+      // The target was not called.
+      if (incident.cause === 'upstream_missing')
+        return `Runs failing: ${describeTasks(incident)} (${describeMissingUpstream(incident.missing_upstream)})`;
       return job === undefined ? `Runs failing: ${name}${reason}` : `Jobs failing: ${name}:${job}${reason}`;
     case 'notification_failed':
       return `Notification not delivered: ${name}${reason}`;

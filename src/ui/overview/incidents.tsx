@@ -55,8 +55,17 @@ export function IncidentsPanel({ client, report, isStale, onChange }: IncidentsP
           label="Incidents"
           columns={buildColumns(client, onChange)}
           rows={isExpanded ? incidents : incidents.slice(0, COLLAPSED_ROWS)}
-          keyOf={({ kind, target, limit, cause, job, error_type, heartbeats_stopped, upstream }) =>
-            JSON.stringify([kind, target, limit, job, error_type ?? cause, heartbeats_stopped, upstream])
+          keyOf={({ kind, target, limit, cause, job, error_type, heartbeats_stopped, upstream, missing_upstream }) =>
+            JSON.stringify([
+              kind,
+              target,
+              limit,
+              job,
+              error_type ?? cause,
+              heartbeats_stopped,
+              upstream,
+              missing_upstream,
+            ])
           }
         />
       ) : isStale ? (

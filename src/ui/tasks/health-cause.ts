@@ -1,4 +1,5 @@
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
+import { describeMissingUpstream } from '../../tasks/upstream/upstream.ts';
 import type { Task } from '../api/responses.ts';
 import { isolateBidi } from '../components/names.ts';
 
@@ -10,7 +11,7 @@ export interface Subject {
 
 /** Describes why a task is not healthy, as the parts of one phrase. */
 export function describeHealthCause(cause: NonNullable<Task['health_cause']>): readonly (string | Subject)[] {
-  const { kind, name, heartbeats_stopped, interrupted, upstream } = cause;
+  const { kind, name, heartbeats_stopped, interrupted, upstream, missing_upstream } = cause;
   const named = (noun: string, subject: Subject['kind'] = 'target'): readonly (string | Subject)[] =>
     name === null ? [`its ${noun}`] : [`${noun} `, { kind: subject, label: name }];
   switch (kind) {
@@ -21,6 +22,7 @@ export function describeHealthCause(cause: NonNullable<Task['health_cause']>): r
     case 'no_worker':
       return [...named('worker'), heartbeats_stopped ? ' sends no heartbeats for a running job' : ' is not connected'];
     case 'failed_runs':
+      if (missing_upstream !== undefined) return [describeMissingUpstream(isolateBidi(missing_upstream))];
       if (interrupted) return ['its workers keep stopping before the job finishes'];
       return parseWorkerTarget(name)
         ? ['the latest attempt failed']

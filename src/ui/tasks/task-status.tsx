@@ -1,9 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
+import { describeMissingUpstream } from '../../tasks/upstream/upstream.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
+import { isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';
 import { formatStartTime } from '../components/relative-time.ts';
 import { useNow } from '../components/timestamp.tsx';
@@ -12,7 +14,8 @@ import { WaitCause } from '../runs/wait-cause.tsx';
 import { describeHealthCause, type Subject } from './health-cause.ts';
 import { UpstreamAdvice } from './upstream-advice.tsx';
 
-const UPSTREAM_MISSING_TEXT = 'an upstream task was missing. Create it again and retry the run, or change “Runs after”';
+const adviseOnMissingUpstream = (key: string | undefined): string =>
+  `${describeMissingUpstream(key && isolateBidi(key))}. Create it again and retry the run, or change “Runs after”`;
 
 interface TaskStatusProps {
   readonly client: ApiClient;
@@ -43,8 +46,10 @@ export function TaskStatus({ client, task, runs }: TaskStatusProps) {
           {health_cause === null ? null : (
             <p>
               <strong>{`${health.charAt(0).toUpperCase()}${health.slice(1)}${since}:`}</strong>{' '}
-              {lacksUpstream ? UPSTREAM_MISSING_TEXT : describeHealthCause(health_cause).map(renderPart)}.
-              {health === 'overdue' && task.state === 'paused' ? ' The task is paused.' : ''}
+              {lacksUpstream
+                ? adviseOnMissingUpstream(health_cause.missing_upstream)
+                : describeHealthCause(health_cause).map(renderPart)}
+              .{health === 'overdue' && task.state === 'paused' ? ' The task is paused.' : ''}
             </p>
           )}
           {oldest === undefined ? null : (

@@ -145,6 +145,7 @@ function HealthCause({ task }: { readonly task: TaskWithRuns }) {
   if (cause == null) return null;
   const { kind, name, upstream } = cause;
   if (upstream !== undefined) return <>by upstream task</>;
+  if (cause.missing_upstream !== undefined) return <>upstream task missing</>;
   let label = CAUSE_LABELS[kind];
   if (kind === 'target_concurrency' && cause.long_requests) label = 'behind long requests';
   // A run that is still being retried, or that was stopped, has not failed.

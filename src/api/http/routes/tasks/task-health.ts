@@ -13,7 +13,7 @@ import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-p
 import { enumSchema } from '../../requests/task-schema.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
-import { longRequestsSchema, taskReferenceSchema } from '../../responses/schemas.ts';
+import { longRequestsSchema, missingUpstreamSchema, taskReferenceSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
 
@@ -38,6 +38,7 @@ export const incidentSchema = closedObject({
         'For `queued`: the key of the upstream task that blocks the tasks. `cause` is then `failed`, `missed`, `paused` or `blocked`.',
     }),
   ),
+  missing_upstream: missingUpstreamSchema,
   since: timestampSchema('When the outage began, or the first task was affected.'),
   task_count: countSchema('The number of affected tasks.'),
   blocked: countSchema('How many of them are held back, but have not failed.'),
@@ -151,6 +152,7 @@ const toIncidentJson = ({
   interrupted: cause.isInterrupted,
   long_requests: cause.longRequests,
   upstream: cause.upstream,
+  missing_upstream: cause.missingUpstream,
   since: toTimestamp(sinceMs),
   task_count: taskCount,
   blocked: blockedCount,
