@@ -1,13 +1,18 @@
 import type { Projection } from '../../store/state/projection.ts';
 import { callbackAtLastAttempt } from '../../tasks/callbacks/callback-history.ts';
-import { redactMessage, redactResult } from '../../tasks/callbacks/redact-secrets.ts';
+import { type ExposedSecrets, redactMessage, redactResult } from '../../tasks/callbacks/redact-secrets.ts';
 import type { AttemptRef } from '../../tasks/evolve/event.ts';
 import type { Execution, HandlerError } from '../../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../../tasks/limits.ts';
 import { classifyReport, type JobReport } from '../../tasks/runs/job.ts';
 import type { TaskId } from '../../tasks/task.ts';
 import { REPORT_TOKEN_HEADER } from '../delivery/http/callback-headers.ts';
-import { collectExposedSecrets, markExposed, secretNamesIn } from '../delivery/http/credentials/interpolate-secrets.ts';
+import {
+  collectExposedSecrets,
+  markAllExposed,
+  markExposed,
+  secretNamesIn,
+} from '../delivery/http/credentials/interpolate-secrets.ts';
 import { EMPTY_SECRET_STORE, type SecretStore, scopeSecrets } from '../delivery/http/credentials/secrets.ts';
 import { sanitizeHandlerError } from '../delivery/http/responses/handler-error.ts';
 import type { SenderTokens } from '../delivery/http/sender.ts';
@@ -105,14 +110,38 @@ export class JobReportHandler {
       for (const name of Object.values(headers).flatMap(secretNamesIn))
         markExposed(revealed, name, tokens.listRecent(name));
     revealed.set(REPORT_TOKEN_HEADER, [token]);
-    const text = (original: string): string => redactResult(original, revealed);
-    // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.
-    return {
-      text,
-      message: (original) => redactMessage(original, revealed).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed(),
-      error: (original) => sanitizeHandlerError(original, revealed),
-    };
+    if (sent !== null) return createRedactorOf(revealed);
+
+    // The former callback was not retained, and could have had any secret that the namespace can use.
+    const possible = new Map(revealed);
+    markAllExposed(possible, secrets, definition?.namespace);
+    for (const name of tokens?.listNames?.() ?? []) markExposed(possible, name, tokens?.listRecent(name) ?? []);
+    return addWholeSecrets(createRedactorOf(revealed), possible);
   }
+}
+
+const createRedactorOf = (revealed: ExposedSecrets): Redactor => ({
+  text: (original) => redactResult(original, revealed),
+  // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.
+  message: (original) => redactMessage(original, revealed).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed(),
+  error: (original) => sanitizeHandlerError(original, revealed),
+});
+
+/**
+ * Also redacts secrets that the target may never have received. Only whole values match, because the removal of a prefix
+ * would let a target guess a secret character by character.
+ */
+function addWholeSecrets(redactor: Redactor, possible: ExposedSecrets): Redactor {
+  const text = (original: string): string => redactResult(original, possible);
+  return {
+    text,
+    message: (original) => redactor.message(text(original)),
+    error: ({ errorType, errorStack }) =>
+      redactor.error({
+        ...(errorType !== undefined && { errorType: text(errorType) }),
+        ...(errorStack !== undefined && { errorStack: text(errorStack) }),
+      }),
+  };
 }
 
 interface Redactor {

@@ -22,8 +22,14 @@ function createRedactor(fields: Partial<TaskDraft> = {}) {
   assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { callback: draft().callback } }), null);
   const handler = new JobReportHandler({
     projection: { readTaskSummary: async () => given.task, readExecution: async () => given.run(1) },
-    secrets: { read: (name, namespace) => (name === 'oauth' ? refused('no file') : ok([`${namespace}/${name}`])) },
-    tokens: { listRecent: (name) => (name === 'oauth' ? ['current-token', 'replaced-token'] : []) },
+    secrets: {
+      read: (name, namespace) => (name === 'oauth' ? refused('no file') : ok([`${namespace}/${name}`])),
+      listNames: () => ['key', 'query', 'unused'],
+    },
+    tokens: {
+      listRecent: (name) => (name === 'oauth' ? ['current-token', 'replaced-token'] : []),
+      listNames: () => ['oauth'],
+    },
     signature: 'default',
   });
   return handler.createRedactor({ taskId, run: 1, attempt: 1 }, 'token-for-reports');
@@ -44,6 +50,16 @@ test('every credential that a job was sent with is redacted from its result, mes
       assert.equal(text, formatSecretReference(name));
   }
   assert.equal((await createRedactor({ signature: 'own' })).text('shop/own'), formatSecretReference('own'));
+});
+
+test('if the former callback was not retained, every whole secret of the namespace is redacted', async () => {
+  const redactor = await createRedactor({ callback: { ...CALLBACK, body: JSON.stringify('x'.repeat(5_000)) } });
+  const quoted = 'shop/key shop/unused current-token';
+  const { errorType, errorStack } = redactor.error({ errorType: quoted, errorStack: quoted });
+  for (const text of [redactor.text(quoted), redactor.message(quoted), errorType, errorStack])
+    assert.equal(text, ['key', 'unused', 'oauth'].map(formatSecretReference).join(' '));
+  assert.equal(redactor.message('shop/unu'), 'shop/unu', 'a guessed prefix is not confirmed');
+  assert.equal((await createRedactor()).text('shop/unused'), 'shop/unused');
 });
 
 test('a secret that a worker has cut is removed, and a message ends after 16 truncated parts', async () => {

@@ -216,6 +216,7 @@ export function wrapSender(
         if (scope.ok && scope.value !== null) tokens.get(scope.value);
       },
       listRecent: (name) => tokens.listRecent(name),
+      listNames: () => tokens.listNames(),
     },
     connect: (url, done) => sender.connect(url, done),
     connectEarly: (origin, count, dueInMs) => sender.connectEarly?.(origin, count, dueInMs),

@@ -121,6 +121,16 @@ export function collectExposedSecrets(
   return exposed;
 }
 
+/** Adds every secret of the store, for a request that is no longer known. Each may have been sent as `Basic` credentials. */
+export function markAllExposed(exposed: ExposedSecrets, secrets: SecretStore, namespace: string | undefined): void {
+  for (const name of secrets.listNames?.(namespace) ?? []) {
+    const found = secrets.read(name, namespace);
+    if (!found.ok) continue;
+    const [value = ''] = found.value;
+    markExposed(exposed, name, [...found.value, ...credentialsIn(value), ...credentialsIn(`Basic ${value}`)]);
+  }
+}
+
 /** Merges the values of a secret, which can be referenced several times and also sign the request. */
 export const markExposed = (exposed: ExposedSecrets, name: string, texts: readonly string[]): unknown =>
   exposed.set(name, [...new Set([...(exposed.get(name) ?? []), ...texts])]);

@@ -18,6 +18,8 @@ export interface SecretStore {
    * others are also accepted during a rotation. A secret of `namespace` takes precedence over a shared one.
    */
   read(name: string, namespace?: string): Result<readonly string[], string>;
+  /** Lists the names that a task of `namespace` might reference. `read` can still refuse some of them. */
+  listNames?(namespace?: string): readonly string[];
 }
 
 /** Returns the secrets that the tasks of a namespace can use. */
@@ -91,7 +93,22 @@ export function createSecretStore({ clock, directory, environment, onWarning }: 
       cache.set(key, { untilMs: clock.monotonicMs() + CACHE_TTL_MS, found });
       return found;
     },
+    listNames(namespace) {
+      const variables = Object.keys(environment).filter((name) => name.startsWith(VARIABLE_PREFIX));
+      const shared = directory === null ? [] : listFiles(directory);
+      const own = directory === null || namespace === undefined ? [] : listFiles(join(directory, namespace));
+      return [...own, ...shared, ...variables.map((name) => name.slice(VARIABLE_PREFIX.length))];
+    },
   };
+}
+
+function listFiles(directory: string): readonly string[] {
+  try {
+    return readdirSync(directory);
+  } catch {
+    // A directory that is missing or unreadable has no secrets to redact.
+    return [];
+  }
 }
 
 /** Kubernetes' `..data` and `..TIMESTAMP` directories are not namespaces, because their names start with a dot. */

@@ -101,6 +101,10 @@ export class TokenCache {
     return this.#recent.get(name) ?? [];
   }
 
+  listNames(): readonly string[] {
+    return [...this.#recent.keys()];
+  }
+
   accessOf(client: OAuthClient, route: string): RouteAccess {
     const routes = this.#routes.get(client) ?? new Map<string, RouteAccess>();
     const access = routes.get(route) ?? new RouteAccess();

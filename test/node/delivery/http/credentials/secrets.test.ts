@@ -42,6 +42,19 @@ function createSecretsFixture(t: TestContext, environment: Readonly<Record<strin
 }
 
 describe('reading secrets', () => {
+  test('the names of a namespace are its own files, the shared files and the variables', (t) => {
+    const { secrets, directory, write } = createSecretsFixture(t, { XCRON_SECRET_API_KEY: 'variable', HOME: 'other' });
+    for (const namespace of ['shop', 'blog']) mkdirSync(join(directory, namespace));
+    for (const path of ['shared', 'shop/own', 'blog/foreign']) write(path, path);
+    const listValues = (namespace?: string) =>
+      secrets.listNames(namespace).flatMap((name) => {
+        const found = secrets.read(name, namespace);
+        return found.ok ? found.value : [];
+      });
+    assert.deepEqual(listValues('shop'), ['shop/own', 'shared', 'variable']);
+    for (const namespace of [undefined, 'missing']) assert.deepEqual(listValues(namespace), ['shared', 'variable']);
+  });
+
   test('a secret is read from its file, one value per line, and re-read after it changes', (t) => {
     const { secrets, directory, write, expireCache } = createSecretsFixture(t);
     write('billing', '\uFEFFone\r\n\n  two \n');
