@@ -45,8 +45,8 @@ export function listFailingRuns(
 }
 
 /**
- * A completed task cannot be cancelled, and only dead letters can be discarded. Its other failures end when the run or a
- * later one is stopped, or when the last run is discarded. `IS_DISMISSED_SQL` has the same rule.
+ * A completed task cannot be cancelled, and only dead letters and `unknown` runs can be discarded. Its other failures end
+ * when the run or a later one is stopped, or when the last run is discarded. `IS_DISMISSED_SQL` has the same rule.
  */
 export const isDismissed = (task: TaskSummary, { state, run }: Execution, runs: readonly Execution[]): boolean =>
   task.state === 'completed' &&

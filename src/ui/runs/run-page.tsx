@@ -31,7 +31,7 @@ import { DiagnosisAlert } from '../tasks/diagnosis-alert.tsx';
 import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from '../tasks/executions.tsx';
 import { getJobPayload, JobHeartbeats, JsonPanel, PriorityAndGroup } from '../tasks/job-panels.tsx';
 import { MailFacts } from '../tasks/mail-facts.tsx';
-import { DiscardDialog, isRetryable } from '../tasks/task-actions.tsx';
+import { DiscardDialog, isDiscardable, isRetryable } from '../tasks/task-actions.tsx';
 import { getParentPage } from '../tasks/task-page.tsx';
 import { describeOpenAttempt, useSender } from './open-attempt.ts';
 import { describeRunStart } from './run-delays.ts';
@@ -165,7 +165,7 @@ interface RunActionsProps {
 }
 
 function RunActions({ client, execution, onDone }: RunActionsProps) {
-  const { task_id, run, state } = execution;
+  const { task_id, run } = execution;
   const [isDiscarding, setDiscarding] = useState(false);
   const [isStopping, setStopping] = useState(false);
   const [busy, setBusy] = useState(false);
@@ -192,7 +192,7 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
             {isForced ? 'Run without waiting' : 'Retry'}
           </Button>
         ) : null}
-        {isEditor && state === 'failed' ? (
+        {isEditor && isDiscardable(execution) ? (
           <Button disabled={busy} onClick={() => setDiscarding(true)}>
             Discard
           </Button>

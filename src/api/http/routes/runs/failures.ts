@@ -177,7 +177,7 @@ const discardRun = defineRoute({
   ...retryRun,
   id: 'discardExecution',
   path: '/v1/tasks/{task_id}/executions/{run}/discard',
-  summary: 'Delete a dead letter (a permanently failed run)',
+  summary: 'Delete a dead letter (a permanently failed run), or a run whose outcome is `unknown`',
   success: { status: 200, description: 'The run is deleted. The response is the current task.', schema: taskSchema },
   errors: [
     'task_not_found',
