@@ -30,6 +30,15 @@ export const getDeduplicationKey = ({ deduplicationId, draft }: JobCall): string
 export const hasExpired = ({ expiresAtMs }: IdempotencyRecord, nowMs: number, { leaps }: StateMeta): boolean =>
   expiresAtMs - IDEMPOTENCY_KEY_RETENTION_MS < ageCutoffMs(nowMs, IDEMPOTENCY_KEY_RETENTION_MS, leaps);
 
+/**
+ * Whether the call's token could access the deleted job of this record. The record outlives its job, so its
+ * `fingerprint` holds the job's tags. Older versions left it empty.
+ */
+export function wasInScope({ fingerprint }: IdempotencyRecord, { within }: JobCall): boolean {
+  if (within === undefined || fingerprint === '') return true;
+  return (JSON.parse(fingerprint) as readonly string[]).some((tag) => within.includes(tag));
+}
+
 /** Identifies a call without a request id by its command id, which its copies share. */
 export const withCallId = (call: JobCall, commandId: CommandId | null): JobCall =>
   call.idempotency !== null || commandId === null
@@ -39,7 +48,10 @@ export const withCallId = (call: JobCall, commandId: CommandId | null): JobCall 
 /** Adds the call's receipt to its decision. Without `receipt`, it names the run that the decision leaves. */
 export function withReceipt(decision: LogDecision, call: JobCall, taskId: TaskId, receipt?: JobReceipt): LogDecision {
   const key = getDeduplicationKey(call);
-  const records = [call.idempotency ?? [], key === null ? [] : { key, fingerprint: '' }].flat();
+  const records = [
+    call.idempotency ?? [],
+    key === null ? [] : { key, fingerprint: JSON.stringify(call.draft.tags) },
+  ].flat();
   if (records.length === 0) return decision;
   return {
     ...decision,

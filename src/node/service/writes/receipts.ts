@@ -2,7 +2,7 @@ import { isInScope } from '../../../tasks/access/access-scope.ts';
 import { createRefusal, type JobReceipt } from '../../../tasks/decide/command.ts';
 import { withCommandResult } from '../../../tasks/decide/request-record.ts';
 import type { IdempotencyRecord } from '../../../tasks/entities.ts';
-import { hasExpired, type JobCall, withReceipt } from '../../../tasks/jobs/duplicates.ts';
+import { hasExpired, type JobCall, wasInScope, withReceipt } from '../../../tasks/jobs/duplicates.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import type { SubmitOutcome } from '../../rpc/outcomes.ts';
@@ -13,10 +13,7 @@ import { type Leader, type Plan, reply } from './write.ts';
 
 const OUT_OF_SCOPE = 'the idempotency key was used for a job that your token cannot access';
 
-/**
- * Drops a call whose `idempotency_key` has the record `first`. Once the job is deleted, its key also drops the calls of
- * a token that is scoped to other tags.
- */
+/** Drops a call whose `idempotency_key` has the record `first`. */
 export async function planDuplicate(
   leader: Leader,
   call: JobCall,
@@ -30,8 +27,8 @@ export async function planDuplicate(
     const events = [{ type: 'IdempotencyKeysExpired', keys: [first.key] }] as const;
     return { kind: 'retry', after: { requires: [], events, by: 'retention' } };
   }
-  if (task !== undefined && !isInScope(task, call))
-    return reply(refusedOutcome(createRefusal('key_taken', OUT_OF_SCOPE, '/idempotency_key')));
+  const mayAccess = task === undefined ? wasInScope(first, call) : isInScope(task, call);
+  if (!mayAccess) return reply(refusedOutcome(createRefusal('key_taken', OUT_OF_SCOPE, '/idempotency_key')));
   // A duplicate does not extend the retention of the key.
   const { deduplicationId: _, ...own } = call;
   return planReceipt(own, first.taskId, task, { run: first.receipt?.run ?? 1, isDuplicate: true }, by);
