@@ -4,7 +4,7 @@
  */
 
 import { type Execution, readySinceMs, type UpstreamRun } from '../execution.ts';
-import { listStartedOpenRuns } from '../occurrences/backfill.ts';
+import { isBackfillsTurn, listStartedOpenRuns } from '../occurrences/backfill.ts';
 import { type ClaimContext, findOldestSendableMs } from '../runs/claim.ts';
 import type { Task } from '../task.ts';
 import type { CheckedRun } from './check-run.ts';
@@ -37,7 +37,7 @@ export function applyOverlap(
     const isRepeated = others.later.some(({ upstream }) => hasSameRuns(upstream, checked.upstream));
     if (isRepeated && misfire !== 'all') return { kind: 'skip' };
   } else if (others.later.length > 0 || (overlap === 'skip' && started.length > 0)) return { kind: 'skip' };
-  else if (overlap === 'queue' && started.length > 0) return { kind: 'wait' };
+  else if (overlap === 'queue' && (started.length > 0 || isBackfillsTurn(task))) return { kind: 'wait' };
 
   const effects = superseded.map((earlier) => skipUnclaimedRun(task, earlier, context));
   if (overlap === 'replace' && started.length > 0)

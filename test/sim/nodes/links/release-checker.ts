@@ -283,7 +283,10 @@ export class ReleaseChecker implements InvariantChecker {
     const { task, run } = wait;
     const label = formatRun(task, run);
     const standings = listStandings(this.#model, wait, this.#world.nowMs);
-    const isHeld = run.trigger === 'schedule' && task.definition.overlap === 'queue' && isBusy(task);
+    // A backfill run takes turns with the scheduled ones, so it also waits for one that is released and has not started.
+    const hasReleasedRun = listRuns(task).some((one) => isOpen(one) && one.state !== 'gated');
+    const isBehind = run.trigger === 'backfill' ? hasReleasedRun : run.trigger === 'schedule' && isBusy(task);
+    const isHeld = task.definition.overlap === 'queue' && isBehind;
     if (standings.every((one) => one === 'succeeded') && !isHeld)
       return { rule: 'Satisfied Is Released', text: `${label} has all its successes, and still waits` };
     if (standings.includes('missing'))
