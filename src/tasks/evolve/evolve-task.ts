@@ -1,12 +1,12 @@
+import { castDraft } from 'immer';
 import type { TaskLifecycleEvent } from '../../../machines/task.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import { archiveCallback, dropPlaintextSecrets, trimCallbackHistory } from '../callbacks/callback-history.ts';
 import { canTransitionTask, transitionTask } from '../lifecycle.ts';
-import { TASK_HISTORY_RECORDS_MAX } from '../limits.ts';
-import { FEATURE_LEVELS } from '../log/entry-version.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../log/entry-version.ts';
 import { removeBackfill } from '../occurrences/backfill.ts';
 import { mayCalendarAddRuns, pruneSentEarlySpans } from '../occurrences/due-times.ts';
-import { hasSameOccurrences } from '../occurrences/same-schedule.ts';
+import { hasSameOccurrences, isSameSchedule } from '../occurrences/same-schedule.ts';
 import { findOutageSkipRecord } from '../retries/recorded-outages.ts';
 import type { Task, TaskRecord } from '../task.ts';
 import { clearBlock, removeAwaitingRun } from '../upstream/evolve-waits.ts';
@@ -21,7 +21,12 @@ type TaskChange = Pick<TaskRecord, 'type' | 'by' | 'atMs'> &
   Partial<Pick<TaskUpdated, 'nextAtMs' | 'definition' | 'changed' | 'keepsSent'>>;
 
 /** Applies a client command to a task: performs the transition, increments the version, and adds a history record. */
-export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['type'], change: TaskChange): Task {
+export function applyTaskCommand(
+  task: Task,
+  transition: TaskLifecycleEvent['type'],
+  change: TaskChange,
+  version: number,
+): Task {
   const { type, by, atMs, nextAtMs = task.nextAtMs, definition = task.definition, changed, keepsSent } = change;
   const sent = keepsSent === true ? archiveCallback(task, definition.callback) : undefined;
   const earlier = sent === undefined ? task.records : dropPlaintextSecrets(task.records, definition.callback);
@@ -31,7 +36,7 @@ export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['typ
     by,
     ...(changed === undefined
       ? {}
-      : { changed, ...previousScheduleFields(task.definition.schedule, definition.schedule) }),
+      : { changed, ...previousScheduleFields(task.definition.schedule, definition.schedule, version) }),
     ...(sent === undefined ? {} : { sent }),
   };
   const { putOff: _, ...unchanged } = task;
@@ -42,7 +47,7 @@ export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['typ
     version: task.version + 1,
     updatedAtMs: atMs,
     nextAtMs,
-    records: trimCallbackHistory(appendRecord(earlier, record)),
+    records: trimCallbackHistory(appendRecord(earlier, record, version)),
   };
   const hasLostBlocker = task.blocked !== undefined && definition.after?.includes(task.blocked.key) !== true;
   if (transition !== 'CANCEL') return hasLostBlocker ? clearBlock(updated) : updated;
@@ -54,14 +59,20 @@ export function applyTaskCommand(task: Task, transition: TaskLifecycleEvent['typ
  * Returns the previous schedule and time zone for a history record, if they changed. Other fields are not retained,
  * because they may be long or contain secrets.
  */
-function previousScheduleFields(old: Schedule, next: Schedule): Pick<TaskRecord, 'before'> {
+function previousScheduleFields(
+  old: Schedule,
+  next: Schedule,
+  version: number,
+): Pick<TaskRecord, 'before' | 'isRespelled'> {
   // The text `@after` says nothing about the times. A record of a change would drop overdue times that have not changed.
   const isLinked = old !== next && (isInherited(old) || isInherited(next));
   const isSame = isLinked ? hasSameOccurrences(old, next) : old.format === next.format;
   const schedule = isSame ? {} : { schedule: old.format };
   const isMoved = old.kind === 'cron' && !(next.kind === 'cron' && next.timezone === old.timezone);
   const before = { ...schedule, ...(isMoved ? { timezone: old.timezone } : {}) };
-  return Object.keys(before).length === 0 ? {} : { before };
+  if (Object.keys(before).length === 0) return {};
+  const isRespelled = version >= FEATURE_LEVELS.respelledSchedules && isSameSchedule(old, next);
+  return isRespelled ? { before, isRespelled } : { before };
 }
 
 /**
@@ -73,13 +84,14 @@ export function addOpenRun(
   run: number,
   taken: { scheduledAtMs: number; nextAtMs: number | null } | null,
   passedMs = Number.POSITIVE_INFINITY,
+  version = ENTRY_VERSION,
 ): Task {
   const opened: Task = {
     ...task,
     state: transitionTask(task.state, 'FIRE'),
     runCount: run,
     openRuns: [...task.openRuns, run],
-    records: buildTaskHistory(task),
+    records: buildTaskHistory(task, version),
     // A finished task that runs again is unfinished until that run ends.
     finishedAtMs: null,
   };
@@ -100,26 +112,26 @@ export function closeRun(task: Task, run: number, atMs: number, version: number)
   const closed = left.awaitingRuns === undefined ? left : removeAwaitingRun(left, run);
   // A calendar change reopens a completed task as scheduled, which would undo the pause.
   if (task.state === 'paused' && version >= FEATURE_LEVELS.lastingPauses && mayCalendarAddRuns(task)) return closed;
-  return finishIfDone(closed, atMs, version < FEATURE_LEVELS.runs);
+  return finishIfDone(closed, atMs, version < FEATURE_LEVELS.runs, version);
 }
 
-export function finishIfDone(task: Task, atMs: number, isStored: boolean): Task {
+export function finishIfDone(task: Task, atMs: number, isStored: boolean, version: number): Task {
   if (task.nextAtMs !== null || task.openRuns.length > 0 || !canTransitionTask(task.state, 'FINISH')) return task;
   return {
     ...task,
     state: transitionTask(task.state, 'FINISH'),
     finishedAtMs: atMs,
-    records: isStored ? appendRecord(task.records, createCompletionRecord(atMs)) : task.records,
+    records: isStored ? appendRecord(task.records, createCompletionRecord(atMs), version) : task.records,
   };
 }
 
 /** Records skipped due times in the task's history, where clients can see them. */
-export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atMs: number): Task {
+export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atMs: number, version: number): Task {
   const { type, fromMs, throughMs, nextAtMs, reason, dropped, occurrences: [first] = [] } = skipped;
   const recorded = produce(task, (draft) => {
     const before = findOutageSkipRecord(skipped.awaySinceMs, task);
-    if (before !== undefined) draft.records.splice(task.records.indexOf(before), 1);
-    draft.records.push({
+    const others = task.records.filter((record) => record !== before);
+    const record: TaskRecord = {
       atMs,
       type,
       by,
@@ -129,15 +141,15 @@ export function recordSkip(task: Task, skipped: DueTimesSkipped, by: string, atM
       ...(dropped === undefined || first === undefined ? {} : { nominalMs: first.fromMs }),
       ...(dropped === 'excluded' ? { isExcluded: true } : {}),
       ...(skipped.hasFailedRun || before?.hasFailedRun ? { hasFailedRun: true } : {}),
-    });
-    if (draft.records.length > TASK_HISTORY_RECORDS_MAX) draft.records.shift();
+    };
+    draft.records = castDraft(appendRecord(others, record, version));
     if (nextAtMs === undefined) return;
     draft.nextAtMs = nextAtMs;
     if (throughMs <= atMs) draft.lastScheduledAtMs = Math.max(task.lastScheduledAtMs ?? throughMs, throughMs);
     // A client is skipping a future run. It stays skipped regardless of later changes to the task.
     else draft.sentEarly = [...(task.sentEarly ?? []), { fromMs, throughMs }].sort((a, b) => a.fromMs - b.fromMs);
   });
-  return nextAtMs === null ? finishIfDone(recorded, atMs, true) : recorded;
+  return nextAtMs === null ? finishIfDone(recorded, atMs, true, version) : recorded;
 }
 
 export function setIntervalAnchor(task: Task, anchorMs: number): Task {

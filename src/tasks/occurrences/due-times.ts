@@ -167,9 +167,9 @@ export const describeSkipped = (
  */
 function scheduleChangeMsOf(
   { carried, consumed }: TaskSummary,
-  { type, atMs, before }: TaskRecord,
+  { type, atMs, before, isRespelled }: TaskRecord,
 ): number | undefined {
-  if (before !== undefined) return atMs;
+  if (before !== undefined && !isRespelled) return atMs;
   if (type !== 'TaskUpdated' || carried === undefined || consumed === undefined) return undefined;
   const { throughMs } = consumed;
   return atMs - MISFIRE_AFTER_MS < throughMs && throughMs <= atMs ? throughMs : undefined;

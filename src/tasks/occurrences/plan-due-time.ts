@@ -8,6 +8,7 @@ import { INSTANT_PAST_MAX_MS } from '../limits.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { lastPausedAtMs } from '../runs/preclaim.ts';
 import type { Task } from '../task.ts';
+import { isInherited } from '../upstream/upstream.ts';
 import {
   latestDueMs,
   listDueOccurrences,
@@ -128,8 +129,11 @@ export function planUpdatedSchedule(
     const carried = task.carried === undefined ? {} : { carried: task.carried };
     return ok({ nextAtMs, plan: { ...consumed, ...carried }, skipped: [], unsent: [] });
   };
-  // If the schedule is unchanged, all overdue times stay due.
-  if (isOverdue && isSameSchedule(before, schedule)) return unmoved(task.nextAtMs);
+  // If the schedule is unchanged, all overdue times stay due. Older members take another spelling for a change, which
+  // ends those times (`restrictToCurrentSchedule`), so they must then be recorded as missed.
+  const isRespelled = before.format !== schedule.format && !isInherited(before) && !isInherited(schedule);
+  const countsAsChange = isRespelled && context.level < FEATURE_LEVELS.respelledSchedules;
+  if (isOverdue && !countsAsChange && isSameSchedule(before, schedule)) return unmoved(task.nextAtMs);
   // If only the jitter changed, the next run moves. Older members cannot carry it over, so it may move into the past.
   const firstUntakenMs = withdrawn[0]?.scheduledAtMs ?? task.nextAtMs;
   if (context.level < FEATURE_LEVELS.occurrences && firstUntakenMs !== null && differsInJitterOnly(before, schedule)) {

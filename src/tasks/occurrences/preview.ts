@@ -1,6 +1,7 @@
 import { consumeClaimed } from '../evolve/evolve-occurrences.ts';
 import { addOpenRun, recordSkip } from '../evolve/evolve-task.ts';
 import { MAX_RUNS_UPPER_BOUND } from '../limits.ts';
+import { ENTRY_VERSION } from '../log/entry-version.ts';
 import { decideClaim, decideSkipDueTimes } from '../runs/claim.ts';
 import type { Task } from '../task.ts';
 import { listStartedOpenRuns } from './backfill.ts';
@@ -19,13 +20,13 @@ export interface UpcomingRun {
  * the real runs. Every run is assumed to end before the next one is due.
  */
 export function* previewRuns(task: Task, nowMs: number, planner: SchedulePlanner): Generator<UpcomingRun, void> {
-  let simulated: Task = { ...restrictToCurrentSchedule(task), openRuns: [] };
+  let simulated: Task = { ...restrictToCurrentSchedule(task), openRuns: [], backfills: [] };
   let notes: readonly string[] = overlapNotes(task);
   while (simulated.state === 'scheduled' && simulated.nextAtMs !== null) {
     const atMs = Math.max(nowMs, nextPollAtMs(simulated) ?? nowMs);
     const [skipped] = decideSkipDueTimes(simulated, { nowMs: atMs, planner, schedulingSinceMs: atMs })?.events ?? [];
     if (skipped?.type === 'DueTimesSkipped') {
-      simulated = recordSkip(simulated, skipped, 'preview', atMs);
+      simulated = recordSkip(simulated, skipped, 'preview', atMs, ENTRY_VERSION);
       notes = ['misfire: missed due times are skipped'];
       continue;
     }

@@ -162,7 +162,7 @@ export function findConsumed(
 function deriveConsumed(task: TaskSummary, planner: SchedulePlanner): ConsumedOccurrences {
   const { definition, lastScheduledAtMs, nextAtMs, sentEarly = [], records } = task;
   const nominalOf = (dueAtMs: number): number => planner.nominalMs(definition.schedule, dueAtMs);
-  const changedAtMs = records.findLast(({ before }) => before !== undefined)?.atMs ?? 0;
+  const changedAtMs = records.findLast(({ before, isRespelled }) => before !== undefined && !isRespelled)?.atMs ?? 0;
   const lastMs = lastScheduledAtMs ?? 0;
   const ahead = sentEarly.flatMap(({ fromMs, throughMs }) =>
     fromMs === throughMs && fromMs > changedAtMs ? [nominalOf(fromMs)] : [],

@@ -115,10 +115,7 @@ export const EXCEPTIONS = {
  * Faults of the product that wait for their repair. The laws leave out just these parts. When you repair one, delete
  * its row, and the type checker finds the code to delete.
  */
-export const OPEN_FAULTS = {
-  respellingIsNewSchedule:
-    'Another spelling of a schedule counts as a new one: overdue runs vanish, and a backfill is refused.',
-};
+export const OPEN_FAULTS = {};
 
 export type ExceptionName = keyof typeof EXCEPTIONS | keyof typeof OPEN_FAULTS;
 

@@ -66,6 +66,19 @@ const CASES: Record<string, Case> = {
       steps: [{ action: 'wait', key: 'a', afterPeriods: 0.13 }],
     },
   },
+  'another spelling of a schedule changes neither the report of a pause nor a backfill': {
+    law: 'same-edit',
+    choice: 'respell',
+    scenario: {
+      ...BASE,
+      a: { ...JOB, fields: { misfire: 'all' } },
+      steps: [
+        { action: 'pause', key: 'a', afterPeriods: 1.21 },
+        { action: 'resume', key: 'a', afterPeriods: 3.37 },
+        { action: 'backfill', key: 'a', afterPeriods: 0.13 },
+      ],
+    },
+  },
   'a job waits when downtime ends on a holiday': {
     law: 'job-like-callback',
     scenario: {

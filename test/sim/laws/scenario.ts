@@ -15,7 +15,7 @@ export const DAY_MS = 24 * HOUR_MS;
  * `periodMs` is the unit of the scenario's waits.
  */
 export const CADENCES = {
-  fiveMinutes: { schedule: '*/5 * * * *', respelled: '0-59/5 * * * *', other: '*/15 * * * *', periodMs: 5 * MINUTE_MS },
+  fiveMinutes: { schedule: '*/5 * * * *', respelled: '0 */5 * * * *', other: '*/15 * * * *', periodMs: 5 * MINUTE_MS },
   hourly: { schedule: '0 * * * *', respelled: '@hourly', other: '30 */2 * * *', periodMs: HOUR_MS },
   interval: { schedule: '@every 8h', respelled: '@every 480m', other: '0 */6 * * *', periodMs: 8 * HOUR_MS },
   nightly: { schedule: '30 2 * * *', respelled: '0 30 2 * * *', other: '0 9 * * *', periodMs: DAY_MS },

@@ -8,7 +8,7 @@ import { applyTaskCommand } from '../../../tasks/evolve/evolve-task.ts';
 import { hasOpenAttempt } from '../../../tasks/execution.ts';
 import { applyEntry, collectEntityRefs, type EntryContent, type LogDecision } from '../../../tasks/log/entry.ts';
 import { decodeEntry } from '../../../tasks/log/entry-codec.ts';
-import { FIRST_RELEASED_ENTRY_VERSION } from '../../../tasks/log/entry-version.ts';
+import { ENTRY_VERSION, FIRST_RELEASED_ENTRY_VERSION } from '../../../tasks/log/entry-version.ts';
 import { getNamespacedKey } from '../../../tasks/namespaced-key.ts';
 import { isLaterTaskId, type Task, type TaskId } from '../../../tasks/task.ts';
 import { assignTaskKey } from '../../../tasks/task-key.ts';
@@ -341,7 +341,9 @@ export function createSalvageReplay(projection: Projection): SalvageReplay {
         paused.push({ taskId, name: task.definition.name, ...suspicion });
         if (task.state !== 'scheduled') continue;
         const atMs = entities.meta().logTimeMs;
-        entities.putTask(applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE_ACTOR, atMs }));
+        entities.putTask(
+          applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE_ACTOR, atMs }, ENTRY_VERSION),
+        );
       }
       // Continue from the log's last index if that is higher, so that entry numbers that operators have noted stay
       // comparable.

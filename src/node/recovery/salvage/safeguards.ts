@@ -53,7 +53,7 @@ export async function applySafeguards(projection: Projection, salvaged: SalvageR
     if (missing.length > 0) blocked.push({ taskId, name: definition.name, missing });
     if (missing.length > 0 && task.state === 'scheduled') {
       const atMs = entities.meta().logTimeMs;
-      entities.putTask(applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE_ACTOR, atMs }));
+      entities.putTask(applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE_ACTOR, atMs }, ENTRY_VERSION));
     } else if (!isRebuilt) continue;
     projection.markApplied(projection.appliedIndex + 1);
     await projection.waitForCapacity();

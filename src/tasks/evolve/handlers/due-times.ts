@@ -28,14 +28,14 @@ export const dueTimeHandlers = {
     const task = requireTask(state, event.taskId);
     const { occurrences = [], dropped, ...plain } = event;
     if (version < FEATURE_LEVELS.occurrences) {
-      state.putTask(recordSkip(task, plain, by, atMs));
+      state.putTask(recordSkip(task, plain, by, atMs, version));
       return;
     }
     const outcome = event.hasFailedRun ? 'failed' : outcomeOfSkip(event, by);
     const spans = occurrences.map((span) => ({ ...span, outcome }));
     // Runs that an edit skips are missed runs, unlike those that the client asked to skip.
     const author = event.reason === undefined ? by : 'schedule';
-    const skipped = recordSkip(recordUnsent(state, task, spans, atMs), event, author, atMs);
+    const skipped = recordSkip(recordUnsent(state, task, spans, atMs), event, author, atMs, version);
     const isConsumed = dropped === undefined && occurrences.length > 0;
     state.putTask(pruneCarried(isConsumed ? consumeOccurrences(skipped, occurrences, atMs) : skipped));
   },
@@ -56,12 +56,12 @@ export const dueTimeHandlers = {
       if (execution !== undefined)
         state.putExecution(correctExecutionTimes(execution, correction?.byMs ?? 0, shownMs, atMs));
     }
-    const moved = replan(requireTask(state, taskId), event, by, atMs);
+    const moved = replan(requireTask(state, taskId), event, by, atMs, version);
     const hasPlan = plan !== undefined && version >= FEATURE_LEVELS.occurrences;
     const planned = pruneCarried(hasPlan ? applyOccurrencePlan(moved, plan) : moved);
     // A calendar change may have removed all remaining due times. A paused task is left for the client to decide.
     const mayFinish = correction === undefined && planned.state === 'scheduled';
-    state.putTask(mayFinish ? finishIfDone(planned, atMs, false) : planned);
+    state.putTask(mayFinish ? finishIfDone(planned, atMs, false, version) : planned);
   },
   TasksLookedThrough: onMeta((meta, { tzdata, setBackToMs }) =>
     produce(meta, (draft) => {
@@ -71,11 +71,17 @@ export const dueTimeHandlers = {
   ),
 } satisfies Partial<Handlers>;
 
-function replan(task: Task, { type, nextAtMs, setRight: correction }: TaskReplanned, by: string, atMs: number): Task {
+function replan(
+  task: Task,
+  { type, nextAtMs, setRight: correction }: TaskReplanned,
+  by: string,
+  atMs: number,
+  version: number,
+): Task {
   const { putOff: _, ...rest } = correction === undefined ? task : rewindOccurrences(task, correction.takenThroughMs);
-  const planned = { ...rest, nextAtMs, records: buildTaskHistory(task) };
+  const planned = { ...rest, nextAtMs, records: buildTaskHistory(task, version) };
   const changed = correction === undefined ? reopenIfDue(planned) : correctTaskTimes(planned, correction, atMs);
-  return { ...changed, records: appendRecord(changed.records, { atMs, type, by }) };
+  return { ...changed, records: appendRecord(changed.records, { atMs, type, by }, version) };
 }
 
 /** A calendar change may give a finished task due times again. */

@@ -8,9 +8,9 @@ import { appendRecord, buildTaskHistory } from '../task-history.ts';
 /** Success deadlines, outages and cluster problems, and the notifications about them. */
 export const monitoringHandlers = {
   SuccessExpected: (state, event, { version }) => storeSuccessDeadline(state, event, version),
-  SuccessMissed(state, { type, taskId, isTold }, { by, atMs }) {
+  SuccessMissed(state, { type, taskId, isTold }, { by, atMs, version }) {
     const task = requireTask(state, taskId);
-    state.putTask({ ...task, records: appendRecord(buildTaskHistory(task), { atMs, type, by }) });
+    state.putTask({ ...task, records: appendRecord(buildTaskHistory(task, version), { atMs, type, by }, version) });
     if (isTold === true) markFailureNotified(state, taskId);
   },
   RunStalled: (state, { taskId }) => markFailureNotified(state, taskId),

@@ -49,7 +49,7 @@ export const taskHandlers = {
     }
     if (definition.after !== undefined) markLinked(state);
     const isReopened = task.finishedAtMs !== null && nextAtMs !== null;
-    const commanded = applyTaskCommand(task, isReopened ? 'REOPEN' : 'UPDATE', { ...event, by, atMs });
+    const commanded = applyTaskCommand(task, isReopened ? 'REOPEN' : 'UPDATE', { ...event, by, atMs }, version);
     const updated =
       version < FEATURE_LEVELS.occurrences ? commanded : updateOccurrences(state, commanded, task, event, atMs);
     // If the job API has made the update, `JobEnqueued` follows.
@@ -62,13 +62,13 @@ export const taskHandlers = {
     if (!sharesFailureNotification(task, updated, version))
       clearFailureNotified(state, taskId, version >= FEATURE_LEVELS.calendars);
   },
-  TaskPaused(state, { taskId, reason }, { by, atMs }) {
+  TaskPaused(state, { taskId, reason }, { by, atMs, version }) {
     const type = reason === 'gone' ? 'TaskPausedAsGone' : 'TaskPaused';
-    state.putTask(applyTaskCommand(requireTask(state, taskId), 'PAUSE', { type, by, atMs }));
+    state.putTask(applyTaskCommand(requireTask(state, taskId), 'PAUSE', { type, by, atMs }, version));
   },
   TaskResumed(state, { type, taskId, nextAtMs, unsent = [] }, { by, atMs, version }) {
     const paused = requireTask(state, taskId);
-    const resumed = applyTaskCommand(paused, 'RESUME', { type, by, atMs, nextAtMs });
+    const resumed = applyTaskCommand(paused, 'RESUME', { type, by, atMs, nextAtMs }, version);
     if (version < FEATURE_LEVELS.occurrences || unsent.length === 0) state.putTask(resumed);
     else {
       const consumed = pruneCarried(consumeOccurrences(resumed, unsent, atMs));
@@ -84,7 +84,7 @@ export const taskHandlers = {
       if (hasOccurrences) task = recordRunEnd(state, task, execution, 'cancelled', atMs);
     }
     if (hasOccurrences) task = recordUnsent(state, task, labelOverdue(task, unsent), atMs);
-    state.putTask(pruneCarried(applyTaskCommand(task, 'CANCEL', { type, by, atMs })));
+    state.putTask(pruneCarried(applyTaskCommand(task, 'CANCEL', { type, by, atMs }, version)));
   },
 } satisfies Partial<Handlers>;
 

@@ -11,7 +11,7 @@ import { type Excuse, type Fact, isFailureAlert, isReportOf } from '../facts.ts'
 import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
-import { hasStep, usesField } from '../scenario.ts';
+import { usesField } from '../scenario.ts';
 import { type Definition, isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import { APP } from '../world/worker.ts';
@@ -54,8 +54,6 @@ const HARMLESS_UPDATES = {
   ),
   respell: forActiveTasks(async (play, key, task) => {
     const { schedule, respelled } = play.cadence;
-    const dependsOnPast = hasOverdueTime(play, task) || task.state === 'paused' || hasStep(play.scenario, 'backfill');
-    if (isExcused('respellingIsNewSchedule', dependsOnPast)) return;
     if (task.schedule === schedule) await play.ask('PATCH', pathOf(key), { schedule: respelled });
     if (task.schedule === respelled) await play.ask('PATCH', pathOf(key), { schedule });
   }),

@@ -96,7 +96,8 @@ test('missed due times are listed newest first, expire with the task’s event h
   given.taskId = first;
   for (let time = 0; time < TASK_HISTORY_RECORDS_MAX - 1; time += 1) outage();
   const expected = await listAllMissed(createReadOracle(given.state));
-  assert.equal(expected.length, TASK_HISTORY_RECORDS_MAX + 1);
+  // The first task also keeps the record of its creation, and the second task has one miss.
+  assert.equal(expected.length, TASK_HISTORY_RECORDS_MAX - 1 + 1);
   assert.deepEqual(await listMissedAfterFlush(given), expected);
   given.when({ type: 'CancelTask', version: null });
   const runs = [...given.state.executions.values()].filter(({ taskId }) => taskId === first).map(({ run }) => run);

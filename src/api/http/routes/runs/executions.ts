@@ -202,7 +202,7 @@ const listEvents = defineRoute({
   id: 'listTaskEvents',
   method: 'GET',
   path: '/v1/tasks/{task_id}/events',
-  summary: 'List the events of the task itself, oldest first (only the newest 50 are kept)',
+  summary: 'List the events of the task itself, oldest first (50 are kept, including the newest 20 changes)',
   query: consistencyQuerySchema,
   success: { status: 200, description: 'All retained events.', schema: eventPageSchema },
   errors: ['task_not_found'],

@@ -40,7 +40,7 @@ export const listMissedRoute = defineRoute({
   method: 'GET',
   path: '/v1/missed',
   summary:
-    'List the due times of all tasks that the misfire policy skipped, most recent first (only among the newest 50 events of each task); a `target_down` range can include runs that failed',
+    'List the due times of all tasks that the misfire policy skipped, most recent first (only among the 50 events that each task keeps); a `target_down` range can include runs that failed',
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, {
     task_id: optionalText(19, 'The id of a task.'),
     ...NAME_FILTER_PARAMETERS,
