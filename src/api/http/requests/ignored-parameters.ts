@@ -54,7 +54,7 @@ function hasDryRunMember(file: Uint8Array): boolean {
   }
 }
 
-const ignoredError = (name: string): ApiError =>
+export const ignoredError = (name: string): ApiError =>
   fieldError(
     'validation_failed',
     `/${truncateName(escapeJsonPointer(name))}`,

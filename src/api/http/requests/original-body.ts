@@ -38,7 +38,7 @@ function listIgnoredFields(value: unknown): Pick<JsonBody, 'ignoredFields' | 'un
   const callback = isRecord(given) ? given : {};
   const ofCallback = listV1Fields(callback, CALLBACK_FIELD_NAMES).map((name) => `callback.${name}`);
   return {
-    ignoredFields: [...listV1Fields(value, FIELD_NAMES), ...ofCallback],
+    ignoredFields: [...listV1Fields(value, FIELD_NAMES), ...ofCallback, ...(value.dry_run === true ? ['dry_run'] : [])],
     unknownCallbackFields: Object.keys(callback).filter((key) => !V1_FIELD_NAMES.includes(key.toLowerCase())),
   };
 }

@@ -10,6 +10,7 @@ import { ENTRY_VERSION } from '../../../../tasks/log/entry-version.ts';
 import { computeIntervalTimeoutMs, STORED_TIMEOUT_RUNS } from '../../../../tasks/runs/attempt-timeout.ts';
 import { parseTaskId, type Task, type TaskId } from '../../../../tasks/task.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
+import { ignoredError } from '../../requests/ignored-parameters.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
 import { IDEMPOTENCY_HEADER, parseIdempotencyKey, parseTraceHeaders } from '../../requests/shared-parameters.ts';
 import { draftOriginalApiTask } from '../../requests/task-draft.ts';
@@ -183,6 +184,8 @@ const deleteTask = defineRoute({
   errors: ['task_not_found', 'task_finished', 'outcome_unknown'],
   async handle({ json }, { node, requestContext }) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    // This API ignores unknown fields, but a client that asks for a dry run must not lose its task.
+    if (json.ignoredFields?.includes('dry_run')) return ignoredError('dry_run');
     const taskId = readTaskId(json);
     if (!taskId.ok) return taskId.error;
     const cancel = (id: TaskId) => node.submit({ type: 'CancelTask', taskId: id, version: null }, requestContext);
