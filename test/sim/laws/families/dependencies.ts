@@ -9,7 +9,16 @@ import { assertSameFacts, type Fact, isFailureAlert, isReportOf } from '../facts
 import { omitFields, pickFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
-import { hasStep, PLAIN_TASK, type Scenario, type Step, usesField, withoutSteps } from '../scenario.ts';
+import {
+  catchesUp,
+  hasOverlappingMisfires,
+  hasStep,
+  PLAIN_TASK,
+  type Scenario,
+  type Step,
+  usesField,
+  withoutSteps,
+} from '../scenario.ts';
 import { pathOf } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import type { Call } from '../world/targets.ts';
@@ -54,13 +63,6 @@ function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boolean {
 /** `skip` takes the oldest due time without a run. Under a limit, that of a plain task is overdue, but a linked one has a run. */
 const withoutSkipsOfBacklog = (scenario: Scenario): Scenario =>
   isExcused('waitingRunNeedsStop', usesField(scenario, 'limit')) ? withoutSteps(scenario, 'skip') : scenario;
-
-/** Whether the history leaves several missed runs that the task wants to send. */
-const catchesUp = (scenario: Scenario): boolean =>
-  usesField(scenario, 'misfire', 'all') && hasStep(scenario, 'downtime', 'cluster-pause', 'job-pause');
-
-/** The manual leaves open which of the missed runs survives the overlap policy, and how the others end. */
-const hasOverlappingMisfires = (scenario: Scenario): boolean => catchesUp(scenario) && usesField(scenario, 'overlap');
 
 /** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
 const doneUpstream: Law<'once' | 'daily'> = {

@@ -5,7 +5,14 @@
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts } from '../facts.ts';
 import type { Law } from '../law.ts';
-import { type Scenario, type Step, type TaskPlan, withoutFields, withoutSteps } from '../scenario.ts';
+import {
+  hasOverlappingMisfires,
+  type Scenario,
+  type Step,
+  type TaskPlan,
+  withoutFields,
+  withoutSteps,
+} from '../scenario.ts';
 import type { Behaviour } from '../world/targets.ts';
 
 /** The fields that only jobs have, or only callbacks. A job's `name` is its type. */
@@ -38,7 +45,10 @@ const jobLikeCallback: Law = {
     const { a, b, steps } = withoutFields(withoutSteps(scenario, 'job-pause'), ...UNSHARED_FIELDS);
     return { ...scenario, a: toCallback(a), b: b && toCallback(b), steps: steps.map(toSharedStep) };
   },
-  check: async (trial) => assertSameFacts(await trial.observe({}), await trial.observe({}, toJobs(trial.scenario))),
+  async check(trial) {
+    trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
+    assertSameFacts(await trial.observe({}), await trial.observe({}, toJobs(trial.scenario)));
+  },
 };
 
 export const JOB_LAWS = { 'job-like-callback': jobLikeCallback };
