@@ -39,10 +39,17 @@ export function checkIgnoredParameters(route: ApiRoute, { params, query, json, f
     // Some libraries write `filter[tag]`, `filter.tag` or `ids[]`.
     const [stem = ''] = name.split(/[[.]/, 1);
     if (!meaningful.includes(normalizeName(stem))) continue;
-    const isRepetition = /^(?:string|number|boolean)$/.test(typeof inEffect[name]) && String(inEffect[name]) === value;
-    if (!isRepetition) return ignoredError(name);
+    if (!isSameScalar(inEffect[name], value)) return ignoredError(name);
   }
   return null;
+}
+
+const isScalar = (value: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof value);
+
+/** A query has only strings, and Python writes a boolean into it as `False`. */
+function isSameScalar(inEffect: unknown, given: unknown): boolean {
+  const text = typeof inEffect === 'boolean' ? String(given).toLowerCase() : String(given);
+  return isScalar(inEffect) && isScalar(given) && String(inEffect) === text;
 }
 
 /** The other members of an uploaded object are ignored on purpose, so that a response can be sent back. */

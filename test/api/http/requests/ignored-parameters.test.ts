@@ -59,6 +59,8 @@ test('a node changes nothing for a parameter in the wrong place, but accepts one
   await call('POST', '/v1/tasks/bulk/cancel?dry_run=true', { ...all, dry_run: true });
   const readState = async () => (await call<{ state: string }>('GET', `/v1/tasks/${id}`)).state;
   assert.equal(await readState(), 'scheduled');
-  await call('POST', '/v1/tasks/bulk/cancel?_=1&dry_run=false&all=true', all);
+  await call('POST', '/v1/tasks/bulk/cancel?_=1&dry_run=False&all=true', all);
   assert.equal(await readState(), 'cancelled');
+  const other = await call<{ id: string }>('POST', '/v1/tasks', task);
+  await call('DELETE', `/v1/tasks/${other.id}`, { dry_run: false });
 });
