@@ -56,6 +56,14 @@ export const EXCEPTIONS = {
     page: 'dependencies.md',
     quote: '| Give up on a waiting run | `xcron task stop key:db-upload RUN` |',
   },
+  backfillAcrossChange: {
+    page: 'tasks.md',
+    quote: 'A backfill from before the last change of the schedule, its time zone or its `dst` needs `--again`',
+  },
+  waitEndsAtNextRun: {
+    page: 'schedules.md',
+    quote: 'A run waits for a target that is down only until the next run is due.',
+  },
   dryBackfillOnlyCounts: { page: 'http-api.md', quote: 'Only count the due times, without running them.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
   intervalFromCreation: {

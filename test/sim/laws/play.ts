@@ -44,7 +44,7 @@ const PREPARATION_MS = 80_000;
 const STEP_OFFSET_MS = 20_000;
 const MINUTE_MS = 60_000;
 /** The length of an interruption, as a multiple of the wait before it. */
-const INTERRUPTION_FACTOR = 2.3;
+export const INTERRUPTION_FACTOR = 2.3;
 const BACKFILL_PERIODS = 4;
 const LAST_STEP: Step = { action: 'wait', key: 'a', afterPeriods: 1.21 };
 const FINAL_PERIODS = 1.13;

@@ -61,6 +61,6 @@ test('a node changes nothing for a parameter in the wrong place, but accepts one
   assert.equal(await readState(), 'scheduled');
   await call('POST', '/v1/tasks/bulk/cancel?_=1&dry_run=False&all=true', all);
   assert.equal(await readState(), 'cancelled');
-  const other = await call<{ id: string }>('POST', '/v1/tasks', task);
-  await call('DELETE', `/v1/tasks/${other.id}`, { dry_run: false });
+
+  await call('DELETE', '/v1/calendars/days', { dry_run: false });
 });

@@ -122,6 +122,9 @@ const inheritedTwin: Law = {
   async check(trial) {
     const { scenario } = trial;
     trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(scenario));
+    // A blocked run that gives up counts towards `max_runs`.
+    const countsBlockedRun = usesField(scenario, 'give_up_after') && usesField(scenario, 'max_runs');
+    trial.excuseIf('skippedUpstreamBlocks', mayBeBlocked(scenario) && countsBlockedRun);
     const alone = await trial.observe({ define: (task) => omitFields(task, ['after']) });
     trial.excuseIf('startDeadlineFromUpstream', usesField(scenario, 'start_within') && wasLate(alone, 'a'));
     trial.excuseIf('failingTaskGetsHalfOfLimit', failsUnderLimit(scenario, alone));

@@ -11,7 +11,7 @@ import { type Excuse, type Fact, isFailureAlert, isReportOf } from '../facts.ts'
 import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
-import { usesField } from '../scenario.ts';
+import { hasStep, usesField } from '../scenario.ts';
 import { type Definition, isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import { APP } from '../world/worker.ts';
@@ -79,9 +79,13 @@ const editUndone: Law<Fields> = {
     trial.excuseIf('endCompletes', name === 'ends_at');
     trial.excuseIf('maxRunsCompletes', name === 'max_runs');
     trial.excuseIf('historyAppliesAtOnce', name === 'history');
+    trial.excuseIf('backfillAcrossChange', ['timezone', 'dst'].includes(name) && hasStep(trial.scenario, 'backfill'));
     trial.excuseIf('intervalAnchor', name === 'starts_at' && trial.scenario.cadence === 'interval');
     const betweenSteps = forActiveTasks(async (play, key, task) => {
       const hasLateRun = task.open_executions > 0 || hasOverdueTime(play, task);
+      // A missed run that waits for a workday is still subject to the policy.
+      if (isExcused('misfireAfterDowntime', name === 'misfire' && hasStep(trial.scenario, 'downtime', 'cluster-pause')))
+        return;
       if (isExcused('deadlineAppliesAtOnce', name === 'give_up_after' && hasLateRun)) return;
       if (isExcused('startDeadlineAppliesAtOnce', name === 'start_within' && hasLateRun)) return;
       const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
@@ -143,7 +147,7 @@ const roundTrip: Law<keyof typeof ROUND_TRIPS> = {
     trial.excuseIf('misfireAfterDowntime', isDowntime && usesField(scenario, 'limit'));
     // A task alerts only once, so a later hour also changes which of its failures alerts.
     const isRestartedHour: Excuse = (fact, all) =>
-      isExcused('resumeRestartsHour', trip === 'task-pause' && isFailureAlert(fact) && all.some(isAlertAfterAnHour));
+      isExcused('resumeRestartsHour', !isDowntime && isFailureAlert(fact) && all.some(isAlertAfterAnHour));
     return trial.assertNoEffect({ betweenSteps: ROUND_TRIPS[trip] }, isRestartedHour);
   },
 };

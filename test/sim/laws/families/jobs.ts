@@ -7,6 +7,7 @@ import { assertSameFacts } from '../facts.ts';
 import type { Law } from '../law.ts';
 import {
   hasOverlappingMisfires,
+  hasStep,
   type Scenario,
   type Step,
   type TaskPlan,
@@ -47,7 +48,11 @@ const jobLikeCallback: Law = {
   },
   async check(trial) {
     trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
-    assertSameFacts(await trial.observe({}), await trial.observe({}, toJobs(trial.scenario)));
+    const asCallbacks = await trial.observe({});
+    // No worker is connected just after a start, so a retry from before the downtime waits for a target that is down.
+    const hasFailed = asCallbacks.some(({ kind, text }) => kind === 'call' && text.endsWith(': 500'));
+    trial.excuseIf('waitEndsAtNextRun', hasFailed && hasStep(trial.scenario, 'downtime'));
+    assertSameFacts(asCallbacks, await trial.observe({}, toJobs(trial.scenario)));
   },
 };
 

@@ -3,11 +3,12 @@
  * in ten years all take the node down other code paths, such as those without look-ahead, but must change no run.
  */
 import fc from 'fast-check';
+import { DAY_MS } from '../../../../src/lib/base/time-units.ts';
 import { isExcused } from '../exceptions.ts';
 import { anyNeutralField, type Fields, omitFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law, namesOf } from '../law.ts';
-import type { Play, Variation } from '../play.ts';
-import { type Key, type Scenario, usesField } from '../scenario.ts';
+import { INTERRUPTION_FACTOR, type Play, type Variation } from '../play.ts';
+import { CADENCES, type Key, type Scenario, type Step, usesField } from '../scenario.ts';
 import type { Definition } from '../world/api.ts';
 import { originOf } from '../world/http-targets.ts';
 
@@ -75,9 +76,22 @@ const UNREACHED_LIMITS = {
   'give-up-after': { define: (task) => ({ give_up_after: '30d', ...task }) },
 } satisfies Record<string, Variation>;
 
+/** With its last steps, a scenario of this length ends before the longest `give_up_after`. */
+const LONGEST_SCENARIO_MS = 24 * DAY_MS;
+
+/** Returns the first steps that take at most this long, if each of them is an interruption. */
+function takeStepsWithin({ cadence, steps }: Scenario, durationMs: number): readonly Step[] {
+  let endMs = 0;
+  return steps.filter(({ afterPeriods }) => {
+    endMs += afterPeriods * (1 + INTERRUPTION_FACTOR) * CADENCES[cadence].periodMs;
+    return endMs <= durationMs;
+  });
+}
+
 /** A limit that is never reached changes nothing, however long the work takes. */
 const unreachedLimit: Law<keyof typeof UNREACHED_LIMITS> = {
   choices: fc.constantFrom(...namesOf(UNREACHED_LIMITS)),
+  narrow: (scenario) => ({ ...scenario, steps: takeStepsWithin(scenario, LONGEST_SCENARIO_MS) }),
   check: (trial, limit) => trial.assertNoEffect(UNREACHED_LIMITS[limit]),
 };
 
