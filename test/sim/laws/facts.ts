@@ -7,6 +7,7 @@ import type { Execution } from '../../../src/client/responses.ts';
 import { isExcused } from './exceptions.ts';
 import { omitFields } from './fields.ts';
 import type { Play } from './play.ts';
+import { type Scenario, usesField } from './scenario.ts';
 import { toTimestamp } from './world/api.ts';
 import type { Alert } from './world/targets.ts';
 
@@ -67,6 +68,15 @@ export const isFailureAlert = ({ kind, text }: Fact): boolean => kind === 'alert
 
 export const isReportOf = ({ kind, text }: Fact, ...columns: string[]): boolean =>
   kind === 'report' && columns.some((column) => text.startsWith(column));
+
+/**
+ * A run is classified as a retry when it is evaluated. A plain one may wait for its limit first, but a release or an edit
+ * evaluates it at once, which changes its turn.
+ */
+export function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boolean {
+  const hasFailed = facts.some(({ kind, text }) => kind === 'call' && !text.endsWith(': 200'));
+  return hasFailed && usesField(scenario, 'limit');
+}
 
 const formatFact = ({ kind, key, text, atMs }: Fact): string =>
   [kind, key, text, atMs === undefined ? '' : `at ${toTimestamp(atMs)}`].filter((part) => part !== '').join(' ');

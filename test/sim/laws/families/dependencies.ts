@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
+import { assertSameFacts, type Fact, failsUnderLimit, isFailureAlert, isReportOf } from '../facts.ts';
 import { omitFields, pickFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
@@ -53,12 +53,6 @@ const listFieldsOf = (scenario: Scenario, key: Step['key']): object =>
     { ...scenario[key]?.fields },
     ...scenario.steps.flatMap((step) => (step.action === 'patch' && step.key === key ? step.fields : [])),
   );
-
-/** A run is classified as a retry when it is evaluated. A plain one may wait for its limit first, and a released one cannot. */
-function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boolean {
-  const hasFailed = facts.some(({ kind, text }) => kind === 'call' && !text.endsWith(': 200'));
-  return hasFailed && usesField(scenario, 'limit');
-}
 
 /** `skip` takes the oldest due time without a run. Under a limit, that of a plain task is overdue, but a linked one has a run. */
 const withoutSkipsOfBacklog = (scenario: Scenario): Scenario =>
@@ -122,9 +116,8 @@ const inheritedTwin: Law = {
   async check(trial) {
     const { scenario } = trial;
     trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(scenario));
-    // A blocked run that gives up counts towards `max_runs`.
-    const countsBlockedRun = usesField(scenario, 'give_up_after') && usesField(scenario, 'max_runs');
-    trial.excuseIf('skippedUpstreamBlocks', mayBeBlocked(scenario) && countsBlockedRun);
+    // A blocked run counts towards `max_runs` while it waits, and for good if it gives up.
+    trial.excuseIf('skippedUpstreamBlocks', mayBeBlocked(scenario) && usesField(scenario, 'max_runs'));
     const alone = await trial.observe({ define: (task) => omitFields(task, ['after']) });
     trial.excuseIf('startDeadlineFromUpstream', usesField(scenario, 'start_within') && wasLate(alone, 'a'));
     trial.excuseIf('failingTaskGetsHalfOfLimit', failsUnderLimit(scenario, alone));

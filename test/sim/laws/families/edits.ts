@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Calendar, Task } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
-import { type Excuse, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
+import { type Excuse, type Fact, failsUnderLimit, isFailureAlert, isReportOf } from '../facts.ts';
 import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
@@ -67,7 +67,9 @@ const sameEdit: Law<keyof typeof SAME_EDITS> = {
   check: (trial, edit) =>
     trial.assertNoEffect(
       { betweenSteps: SAME_EDITS[edit] },
-      (fact) => edit in HARMLESS_UPDATES && isRearmedAlert(fact),
+      (fact, all) =>
+        edit in HARMLESS_UPDATES &&
+        (isRearmedAlert(fact) || isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all))),
     ),
 };
 
