@@ -376,7 +376,9 @@ export class DueTimeChecker {
       Object.assign(task, { nextAtMs, skippedThroughMs: null });
       return;
     }
+    // The correction replaces what the last change had planned.
     delete task.changed;
+    delete task.plan;
     for (const run of setRight.runs) {
       const execution = this.#open.get(keyOf({ taskId, run }));
       if (execution === undefined) continue;
