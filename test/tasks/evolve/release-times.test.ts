@@ -7,8 +7,8 @@ import { Scenario, START_MS } from '../scenario.ts';
 const DUE_AT_MS = START_MS + 60_000;
 const RELEASED_AT_MS = DUE_AT_MS + 5_000;
 
-for (const [version, releasedAtMs, nextAttemptAtMs] of [
-  [18, RELEASED_AT_MS, RELEASED_AT_MS],
+for (const [version, readyAtMs, nextAttemptAtMs] of [
+  [18, undefined, RELEASED_AT_MS],
   [19, DUE_AT_MS, START_MS],
 ] as const)
   test(`a release in an entry of version ${version} ${version === 18 ? 'ignores' : 'keeps'} its times`, () => {
@@ -19,7 +19,11 @@ for (const [version, releasedAtMs, nextAttemptAtMs] of [
     const times = { readyAtMs: DUE_AT_MS, queuedAtMs: START_MS };
     const release = { type: 'UpstreamChecked', taskId: given.taskId, run: 1, upstream, isReleased: true, ...times };
     given.apply({ requires: [], events: [release], by: 'schedule' });
-    assert.deepEqual([given.run(1).releasedAtMs, given.run(1).nextAttemptAtMs], [releasedAtMs, nextAttemptAtMs]);
+    const run = given.run(1);
+    assert.deepEqual(
+      [run.releasedAtMs, run.readyAtMs, run.nextAttemptAtMs],
+      [RELEASED_AT_MS, readyAtMs, nextAttemptAtMs],
+    );
   });
 
 for (const [version, periods] of [

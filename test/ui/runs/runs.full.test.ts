@@ -146,7 +146,16 @@ describe('the Runs page and the task page in a browser', () => {
     const link = page.getByRole('region', { name: 'Health' }).getByRole('link', { name: 'warehouse-db' }).first();
     assert.equal(await link.getAttribute('href'), '#/limits/warehouse-db');
     const settings = await page.getByRole('region', { name: 'Task details' }).locator('dt').allInnerTexts();
-    assert.deepEqual(settings, ['Target', 'Callback', 'Alerts go to', 'Shared limit', 'Key', 'Id', 'Version']);
+    assert.deepEqual(settings, [
+      'Target',
+      'Callback',
+      'Alerts go to',
+      'Timeout',
+      'Shared limit',
+      'Key',
+      'Id',
+      'Version',
+    ]);
     assert.deepEqual(pageErrors, []);
   });
 
