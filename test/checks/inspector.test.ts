@@ -265,7 +265,7 @@ test('the inspector explains a hanging attempt, a stopped run and an outage of N
   const { page, pageErrors } = await openPage(t, browser, `${url}/debug`);
   const callback = { url: target.url };
   for (const [fields, timing] of [
-    [{ name: 'Automatic' }, /Running for \d+ s\. Timeout: 9 min 50 s, extensible\./],
+    [{ name: 'Automatic' }, /Running for \d+ s\. Timeout: 10 min, extensible\./],
     [{ name: 'Explicit', timeout: '5m' }, /Running for \d+ s\. Timeout: 5 min\./],
   ] as const) {
     const { taskId } = await createTask(url, { schedule: DISTANT_CRON, callback, ...fields });
