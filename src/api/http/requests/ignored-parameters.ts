@@ -52,10 +52,16 @@ function isSameScalar(inEffect: unknown, given: unknown): boolean {
   return isScalar(inEffect) && isScalar(given) && String(inEffect) === text;
 }
 
+/** Whether a body has a `dry_run` member, in any spelling, that is not switched off. */
+export const asksForDryRun = (body: unknown): boolean =>
+  Object.entries(toRecord(body)).some(
+    ([name, value]) => normalizeName(name) === 'dryrun' && value !== null && !isSameScalar(false, value),
+  );
+
 /** The other members of an uploaded object are ignored on purpose, so that a response can be sent back. */
 function hasDryRunMember(file: Uint8Array): boolean {
   try {
-    return toRecord(JSON.parse(new TextDecoder().decode(file))).dry_run === true;
+    return asksForDryRun(JSON.parse(new TextDecoder().decode(file)));
   } catch {
     return false;
   }

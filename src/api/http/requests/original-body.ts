@@ -3,6 +3,7 @@ import { ok, type Result } from '../../../lib/base/result.ts';
 import { extractRawJson } from '../../../lib/text/json-span.ts';
 import { findJsonSyntaxError } from '../../../lib/text/json-syntax-error.ts';
 import type { ApiError } from '../responses/api-error.ts';
+import { asksForDryRun } from './ignored-parameters.ts';
 import { type JsonBody, parseJsonBody } from './json-body.ts';
 import { taskCreateBodySchema } from './task-schema.ts';
 
@@ -38,7 +39,7 @@ function listIgnoredFields(value: unknown): Pick<JsonBody, 'ignoredFields' | 'un
   const callback = isRecord(given) ? given : {};
   const ofCallback = listV1Fields(callback, CALLBACK_FIELD_NAMES).map((name) => `callback.${name}`);
   return {
-    ignoredFields: [...listV1Fields(value, FIELD_NAMES), ...ofCallback, ...(value.dry_run === true ? ['dry_run'] : [])],
+    ignoredFields: [...listV1Fields(value, FIELD_NAMES), ...ofCallback, ...(asksForDryRun(value) ? ['dry_run'] : [])],
     unknownCallbackFields: Object.keys(callback).filter((key) => !V1_FIELD_NAMES.includes(key.toLowerCase())),
   };
 }

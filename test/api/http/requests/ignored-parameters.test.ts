@@ -55,7 +55,8 @@ test('a node changes nothing for a parameter in the wrong place, but accepts one
     assert.deepEqual([status, JSON.parse(text).code], [400, 'validation_failed'], `${method} ${path}`);
   }
   assert.equal((await call<{ code: number }>('POST', '/xcron/deleteTask?dry_run=1', { task_id: id })).code, 1000);
-  assert.equal((await call<{ code: number }>('POST', '/xcron/deleteTask', { task_id: id, dry_run: true })).code, 1000);
+  for (const dryRun of [{ dry_run: true }, { dry_run: 'true' }, { dry_run: 1 }, { dryRun: true }, { Dry_Run: true }])
+    assert.equal((await call<{ code: number }>('POST', '/xcron/deleteTask', { task_id: id, ...dryRun })).code, 1000);
   await call('POST', '/v1/tasks/bulk/cancel?dry_run=true', { ...all, dry_run: true });
   const readState = async () => (await call<{ state: string }>('GET', `/v1/tasks/${id}`)).state;
   assert.equal(await readState(), 'scheduled');
