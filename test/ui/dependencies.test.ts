@@ -82,6 +82,15 @@ test('the timeline and the table of runs attribute the time before the release t
   assert.deepEqual(summarizeWait(RELEASED, 60_000), { durationMs: 40_000, cause, isPartlyExplained: false });
 });
 
+test('the timeline does not attribute downtime before the release to the upstream tasks', () => {
+  const waits = [{ reason: 'no_leader', name: null, duration_ms: 30_000 }];
+  const run = { ...RELEASED, attempts: [{ ...RELEASED.attempts[0], waits }] };
+  assert.deepEqual(
+    buildRunTimeline(run, 60_000).map(({ kind, toMs }) => `${kind} ${toMs}`),
+    ['upstream 10000', 'wait 40000', 'attempt 41000'],
+  );
+});
+
 test('a list distinguishes a run that waits for upstream tasks from one that is retried', () => {
   const summary = {
     id: 'e',

@@ -23,11 +23,20 @@ export function describeQueued(queued: ReceivedRun['queued']): string {
   return `${isKnown ? describeWaitCause({ reason, name }) : reason}, due since ${since}`;
 }
 
+/** The waits of the first attempt begin before the release, if xcron was down when the run became ready. */
+function findUpstreamWaitEndMs({ released_at, attempts: [first] = [] }: ReceivedRun): number {
+  const releasedAtMs = toMs(released_at);
+  const waitedMs = (first?.waits ?? []).reduce((sum, { duration_ms = 0 }) => sum + duration_ms, 0);
+  const sentAtMs = toMs(first?.started_at ?? first?.ended_at ?? first?.claimed_at);
+  // An attempt precedes the release only if the run failed while it waited, and was retried.
+  return sentAtMs >= releasedAtMs ? Math.min(releasedAtMs, sentAtMs - waitedMs) : releasedAtMs;
+}
+
 /** Returns one line for each attempt that was delayed or withheld, and one if the run is queued now. */
 export function describeRunDelays(execution: ReceivedRun, hasWorker: boolean): readonly string[] {
   const { run = '', attempts = [] } = execution;
   const openedAt = execution.trigger === 'schedule' ? execution.scheduled_at : execution.created_at;
-  const dueAtMs = toMs(execution.released_at ?? openedAt);
+  const dueAtMs = execution.released_at == null ? toMs(openedAt) : findUpstreamWaitEndMs(execution);
   // A dead letter is not due until it is retried. Only the last manual retry is recorded, so any earlier gap between
   // attempts may have ended with one too.
   const retriedAtMs = execution.manual_retry === undefined ? dueAtMs : toMs(execution.manual_retry.at);

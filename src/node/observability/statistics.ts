@@ -1,6 +1,7 @@
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../../tasks/entities.ts';
 import type { TaskEvent } from '../../tasks/evolve/event.ts';
+import { readySinceMs } from '../../tasks/execution.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import { isTimeoutError, RESPONSE_REJECTED_ERROR } from '../../tasks/runs/attempt-errors.ts';
 import type { TaskDefinition } from '../../tasks/task.ts';
@@ -208,7 +209,7 @@ export class StatisticsCollector {
     if (event.startedAtMs === null || event.attempt !== 1) return null;
     const execution = this.#entities.execution(event.taskId, event.run);
     if (execution === undefined || execution.trigger === 'backfill') return null;
-    const dueAtMs = execution.releasedAtMs ?? execution.scheduledAtMs;
+    const dueAtMs = readySinceMs(execution);
     return (this.#health?.breakerOf(definition) ?? null) === null ? event.startedAtMs - dueAtMs : null;
   }
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../../lib/base/clock.ts';
 import { featureLevelOf } from '../../raft/membership.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import type { AttemptRef } from '../../tasks/evolve/event.ts';
-import { type Execution, hasOpenAttempt, setProgress } from '../../tasks/execution.ts';
+import { type Execution, hasOpenAttempt, setProgress, upstreamReadyAtMs } from '../../tasks/execution.ts';
 import { FEATURE_LEVELS } from '../../tasks/log/entry-version.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import { findLeasedAttempt } from '../../tasks/runs/lease.ts';
@@ -138,5 +138,5 @@ function dueSinceMs(subject: TaskSummary | Execution): number | null {
   if (!hasOpenAttempt(subject)) return null;
   const last = attempts.at(-1);
   if (last !== undefined && last.number > 1) return Math.max(last.claimedAtMs, scheduledAtMs);
-  return subject.releasedAtMs ?? (trigger === 'schedule' ? scheduledAtMs : createdAtMs);
+  return upstreamReadyAtMs(subject) ?? (trigger === 'schedule' ? scheduledAtMs : createdAtMs);
 }

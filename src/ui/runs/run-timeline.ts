@@ -43,8 +43,9 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
   };
   for (const [index, attempt] of attempts.entries()) {
     const { waits = [], result, number, claimed_at, started_at, ended_at } = attempt;
-    awaitUpstream(Date.parse(claimed_at));
     const sentMs = Date.parse(started_at ?? (result === 'withheld' ? ended_at : null) ?? claimed_at);
+    // The waits of an attempt can begin before the release, if xcron was down when the run became ready.
+    awaitUpstream(Math.min(Date.parse(claimed_at), sentMs - sumDurations(waits)));
     const [backoffs, others] = [true, false].map((is) => waits.filter(({ reason }) => (reason === 'backoff') === is));
     if (number > (attempts[index - 1]?.number ?? 0) + 1) skipTo(sentMs - sumDurations(waits), 'not_retained');
     const add = ({ reason, name, duration_ms }: Wait): void => {

@@ -22,3 +22,9 @@ test('the unexplained delay of a polled job ends at its claim', () => {
   assert.deepEqual(describeRunDelays(run, true), []);
   assert.deepEqual(describeRunDelays(run, false), ['Run 1, attempt 1: delayed 7 s with no recorded reason']);
 });
+
+test('downtime before the release is not also a wait for upstream tasks', () => {
+  const attempts = [{ number: 1, started_at: at(40), waits: [{ reason: 'no_leader', duration_ms: 30_000 }] }];
+  const [upstream, ...others] = describeRunDelays({ ...RUN, released_at: at(40), attempts }, false);
+  assert.deepEqual([upstream, others.length], ['Run 1 waited 10 s for its upstream tasks', 1]);
+});

@@ -1,7 +1,7 @@
 import { jobTypeUrlOf } from '../../../tasks/callbacks/destination.ts';
 import type { EntityStore } from '../../../tasks/entities.ts';
 import type { TaskEvent } from '../../../tasks/evolve/event.ts';
-import { countAttempts } from '../../../tasks/execution.ts';
+import { countAttempts, upstreamReadyAtMs } from '../../../tasks/execution.ts';
 import { BacklogTrends } from './backlog-trends.ts';
 import { ACTIVITY_STEP_MS, JobActivity } from './job-activity.ts';
 import { JobMetrics } from './job-metrics.ts';
@@ -56,7 +56,7 @@ export class JobStatistics {
     series.durationSeconds.observe(durationMs / 1_000);
     const run = this.#entities.execution(event.taskId, event.run);
     if (run === undefined || countAttempts(run) > 1 || run.deferral !== undefined || run.trigger === 'backfill') return;
-    const dueAtMs = run.releasedAtMs ?? Math.max(run.scheduledAtMs, task.createdAtMs);
+    const dueAtMs = upstreamReadyAtMs(run) ?? Math.max(run.scheduledAtMs, task.createdAtMs);
     series.waitSeconds.observe(Math.max(0, startedAtMs - dueAtMs) / 1_000);
   }
 }

@@ -202,6 +202,13 @@ test('a wait for a slot is lateness at an HTTP target, but not at a worker', () 
   assert.deepEqual(listLate('xcron://mail/send'), ['node_concurrency', 'no_leader', 'no_sender']);
 });
 
+test('a run that downtime kept from its release is late since it could have started', () => {
+  const given = new Scenario().create({ schedule: 'now' });
+  given.after(60_000).claim();
+  const run = { ...given.run(1), readyAtMs: given.nowMs - 45_000, releasedAtMs: given.nowMs };
+  assert.equal(measureLatenessMs(given.task, run, [], given.nowMs), 45_000);
+});
+
 test('a wait for a quota is not lateness, although a failover leaves most of it unrecorded', () => {
   const world = createWorld();
   world.setQuota('mail', { inFlight: 1 });
