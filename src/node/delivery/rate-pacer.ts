@@ -99,11 +99,14 @@ export function createRatePacer({ sender, clock, rateOf, rateOwners, returnToken
       callback.request,
       mayBeWritten,
       (outcome) => {
-        // A claim that has waited here for long misses its poll. It returns its turn, so that its next claim does not.
         const queue = queueOf(limit);
-        if (outcome.kind === 'withheld' && callback.request.lease?.poll && queue.writeAtMs <= clock.monotonicMs()) {
-          queue.turnAtMs = queue.writeAtMs;
-          returnToken?.(limit);
+        // A claim that has waited here for long misses its poll.
+        const hasMissedPoll =
+          outcome.kind === 'withheld' && callback.request.lease?.poll && queue.writeAtMs <= clock.monotonicMs();
+        if (hasMissedPoll) returnToken?.(limit);
+        // An unused turn is returned, because the next one is a whole interval later.
+        if (hasMissedPoll || isTooSoon) {
+          queue.turnAtMs = Math.min(queue.turnAtMs, queue.writeAtMs);
           drainQueue(limit);
         }
         if (isTooSoon) enqueue(limit, { ...callback, queuedAtMs: clock.monotonicMs() });

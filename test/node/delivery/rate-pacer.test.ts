@@ -134,6 +134,22 @@ test('the rate pacer keeps the rate when one callback is slow to connect', () =>
   assert.ok(peakCountOf(written) <= 2, written.join(' '));
 });
 
+for (const connectMs of [200, 5_000])
+  test(`a callback that is ${connectMs} ms too early waits for that time, and not for another interval`, () => {
+    const clock = createSteppedClock(START_MS);
+    const { pending, written, send } = createPacer(clock, {
+      isBlocked: true,
+      rateOf: () => ({ count: 1, perMs: 60_000 }),
+    });
+    for (const key of ['slow', 'b', 'c']) send(key);
+    clock.pass(connectMs);
+    for (let waitedMs = 0; waitedMs < 200_000; waitedMs += 50) {
+      for (const { write } of pending.splice(0)) write();
+      clock.pass(50);
+    }
+    assert.deepEqual(written, [connectMs, connectMs + 60_150, connectMs + 120_300]);
+  });
+
 test('the rate pacer paces each rate limit independently, and does not send callbacks that were withdrawn', async () => {
   const clock = createSteppedClock(START_MS);
   const { sender, written, withheld, send } = createPacer(clock);
