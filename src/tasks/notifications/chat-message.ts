@@ -54,6 +54,18 @@ export const buildSlackMessage = ({ text, linkableWords, atMs, link }: ChatMessa
 const escapeEntities = (text: string): string =>
   text.replace(/[&<>]/g, (character) => SLACK_ENTITIES[character] ?? character);
 
+/**
+ * Google Chat has Slack's syntax for links, and `<users/all>` for mentions, but shows an entity as it is:
+ * https://developers.google.com/workspace/chat/format-messages
+ * https://github.com/librenms/librenms/issues/18234
+ */
+export const buildGoogleChatMessage = ({ text, linkableWords, atMs, link }: ChatMessage) => ({
+  text:
+    interruptMarkup(interruptUrls(text, linkableWords)) +
+    `\n${formatEventTime(atMs)}` +
+    (link ? `\n<${link.url}|${link.label}>` : ''),
+});
+
 const DISCORD_CONTENT_CHARS_MAX = 2_000;
 /**
  * Inline markup, the markers of headings and lists, and the colon of an emoji or a URL. Discord would show the

@@ -5,6 +5,7 @@ import type { SuccessRule } from '../fields/success-rule-field.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import {
   buildDiscordMessage,
+  buildGoogleChatMessage,
   buildPlainText,
   buildSlackMessage,
   buildTeamsMessage,
@@ -109,9 +110,15 @@ const MAIL: Format = {
   }),
 };
 
+/** The host selects this variant of `chat`, because released clients know only the names in `FORMATS`. */
+const GOOGLE_CHAT: Format = { ...FORMATS.chat, build: buildGoogleChatMessage };
+const GOOGLE_CHAT_URL = /^https?:\/\/chat\.googleapis\.com\.?(?::\d+)?\//i;
+
 /** A `mailto:` URL ignores the configured format. */
-export const formatOf = ({ url, format = 'json' }: Recipient): Format =>
-  url !== null && isMailUrl(url) ? MAIL : FORMATS[format];
+export function formatOf({ url, format = 'json' }: Recipient): Format {
+  if (url !== null && isMailUrl(url)) return MAIL;
+  return format === 'chat' && GOOGLE_CHAT_URL.test(url ?? '') ? GOOGLE_CHAT : FORMATS[format];
+}
 
 /** The feature level from which the node's own URL can be notified. That stores a body, and not the format's name. */
 export function getSendingLevel(recipient: Recipient): number {

@@ -39,6 +39,32 @@ test('a Slack message cannot contain a mention or a disguised link', () => {
     assert.deepEqual(buildSlackMessage({ text, atMs: 0 }), { text: expected + TIME });
 });
 
+test('Google Chat gets the text as it was written, without a mention or a disguised link', () => {
+  const link = { url: 'https://xcron.example/#/failed?a=1&b=2', label: 'Show the runs' };
+  for (const host of ['chat.googleapis.com', 'Chat.GoogleAPIs.com:443']) {
+    const { build } = formatOf({ url: `https://${host}/v1/spaces/A/messages?key=k&token=t`, format: 'chat' });
+    for (const [text, expected] of [
+      ['$db->query() && a => b &lt;', '$db->query() && a => b &lt;'],
+      ['<users/all> <<users/123>', '<\u200busers/all> <\u200b<\u200busers/123>'],
+      ['<https://a.example|log>', '<\u200bhttps:\u200b//a.example|log>'],
+    ] as const)
+      assert.deepEqual(build({ body: {}, text, atMs: 0, link }), {
+        text: `${expected}${TIME}\n<${link.url}|Show the runs>`,
+      });
+  }
+});
+
+test('only the format chat at the host of Google Chat goes without entities', () => {
+  const message = { body: {}, text: 'a->b', atMs: 0 };
+  for (const url of [
+    'https://hooks.slack.com/services/T/B/x?via=https://chat.googleapis.com/',
+    'https://chat.googleapis.com.example/hook',
+    'xcron://chat.googleapis.com/hook',
+  ])
+    assert.deepEqual(formatOf({ url, format: 'chat' }).build(message), { text: `a-&gt;b${TIME}` }, url);
+  assert.ok('occurred_at' in formatOf({ url: 'https://chat.googleapis.com/v1/spaces/A/messages' }).build(message));
+});
+
 test('a Discord message escapes Markdown', () => {
   for (const [text, content] of [
     ['**a** _b_ ||c|| `d` ~~e~~ \\', '\\*\\*a\\*\\* \\_b\\_ \\|\\|c\\|\\| \\`d\\` \\~\\~e\\~\\~ \\\\'],
