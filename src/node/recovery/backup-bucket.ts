@@ -13,6 +13,14 @@ export interface BucketOptions extends S3Options {
 /** A bucket with Object Lock requires a checksum, and Content-MD5 is the most widely supported one. */
 const withChecksum = (body: Buffer) => ({ Body: body, ContentMD5: hash('md5', body, 'base64') });
 
+/**
+ * Unlike Amazon, Google responds with 404 if the object is already deleted, as it can be when a request is retried:
+ * https://cloud.google.com/storage/docs/xml-api/delete-object
+ */
+function ignoreMissingKey(error: Error): void {
+  if (error.name !== 'NoSuchKey') throw error;
+}
+
 /** Stores backups in an S3-compatible bucket. At most one part of a backup is in memory. */
 export function createBackupBucket(options: BucketOptions): BackupDestination {
   const keyOf = (name: string): string => (options.prefix === '' ? name : `${options.prefix}/${name}`);
@@ -57,6 +65,9 @@ export function createBackupBucket(options: BucketOptions): BackupDestination {
       for (let count = 0; count < S3_LIST_PAGES_MAX; count += 1) {
         const page = await call('GET', (s3) => s3.listObjectsV2(query, { abortSignal }));
         for (const { Key = '' } of page.Contents ?? []) names.push(Key.slice(keyOf('').length));
+        // A partial listing can lack the newest backups: https://github.com/minio/minio-go/pull/1704
+        if (page.IsTruncated && !page.NextContinuationToken)
+          throw new Error('the S3 server truncated the listing without a continuation token');
         if (!page.NextContinuationToken) return names;
         query.ContinuationToken = page.NextContinuationToken;
       }
@@ -77,7 +88,7 @@ export function createBackupBucket(options: BucketOptions): BackupDestination {
       yield* Body as AsyncIterable<Buffer>;
     },
     async remove(name, abortSignal) {
-      await call('DELETE', (s3) => s3.deleteObject(objectOf(name), { abortSignal }));
+      await call('DELETE', (s3) => s3.deleteObject(objectOf(name), { abortSignal }).catch(ignoreMissingKey));
     },
   };
 }

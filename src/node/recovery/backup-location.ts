@@ -3,8 +3,11 @@ export type BackupLocation =
   | { readonly kind: 'path'; readonly path: string }
   | { readonly kind: 's3'; readonly bucket: string; readonly key: string };
 
-/** Keys are limited to characters that need no escaping in URLs and XML. */
-const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])((?:\/[\w.-]+)*)\/?$/;
+/**
+ * Keys are limited to characters that need no escaping in URLs and XML. Unlike Amazon, Google allows underscores in a
+ * bucket's name, and 222 characters if it has dots: https://cloud.google.com/storage/docs/buckets#naming
+ */
+const S3_URL = /^s3:\/\/([a-z0-9][a-z0-9._-]{1,220}[a-z0-9])((?:\/[\w.-]+)*)\/?$/;
 const KEY_CHARS_MAX = 800;
 
 /** Returns null for an invalid S3 URL, and for any other URL, which would otherwise be mistaken for a directory. */

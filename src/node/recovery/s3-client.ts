@@ -52,6 +52,7 @@ export async function createS3Caller({ endpoint, region, addressing, environment
     },
   });
   rejectInvalidListings(s3);
+  retryRequestTimeouts(s3);
   return async (method, send) => {
     // The SDK caches and renews credentials. A provider's message can quote its response, so only the name is shown.
     await s3.config.credentials().catch(({ code, name }: NodeJS.ErrnoException) => {
@@ -82,6 +83,18 @@ function rejectInvalidListings(s3: S3): void {
       return result;
     },
     { step: 'deserialize', priority: 'low' },
+  );
+}
+
+/** The SDK does not retry a 408, but Google asks for that: https://cloud.google.com/storage/docs/retry-strategy */
+function retryRequestTimeouts(s3: S3): void {
+  s3.middlewareStack.add(
+    (next) => (request) =>
+      next(request).catch((error: S3Failure) => {
+        throw error.$metadata?.httpStatusCode === 408 ? Object.assign(error, { $retryable: {} }) : error;
+      }),
+    // This runs inside the SDK's retry loop, which has a high priority in the same step.
+    { step: 'finalizeRequest', priority: 'low' },
   );
 }
 

@@ -5,7 +5,8 @@ import { test } from 'node:test';
 import { type BucketOptions, createBackupBucket } from '../../../src/node/recovery/backup-bucket.ts';
 import { computeSha256, nameBackup, testDestination } from '../../../src/node/recovery/backup-destination.ts';
 import { createBackupDirectory } from '../../../src/node/recovery/backup-directory.ts';
-import { S3_PART_BYTES, S3_XML_BYTES_MAX } from '../../../src/node/recovery/limits.ts';
+import { parseBackupLocation } from '../../../src/node/recovery/backup-location.ts';
+import { S3_ATTEMPTS_MAX, S3_PART_BYTES, S3_XML_BYTES_MAX } from '../../../src/node/recovery/limits.ts';
 import { createS3Caller } from '../../../src/node/recovery/s3-client.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../../cli/cli-harness.ts';
 import { until } from '../../harness/wait.ts';
@@ -124,6 +125,77 @@ test('a listing without any fields is an empty bucket', async (t) => {
   server.intercept = () => [200, '<ListBucketResult></ListBucketResult>'];
   assert.deepEqual(await connect(server).list(t.signal), []);
 });
+
+test('a bucket can have any name that Google allows', async (t) => {
+  const server = await startMockBucket(t);
+  const paths: unknown[] = [];
+  server.intercept = ({ url }) => void paths.push(url?.split('/')[1]);
+  const longest = `${'a'.repeat(63)}.`.repeat(3) + 'b'.repeat(30);
+  const names = ['shop_backups', 'a_1', 'db_dumps.shop.example', longest];
+  for (const name of names) {
+    const flags = ['--data-dir', join(createTemporaryDirectory(t), 'data'), '--backup-s3-endpoint', server.url];
+    const { err } = await runCliInProcess(['store', 'restore', `s3://${name}/xcron`, ...flags], CREDENTIALS);
+    assert.match(err, /contains no scheduled backup/);
+  }
+  assert.deepEqual(paths, names);
+  for (const name of ['_shop', 'shop_', 'Shop_backups', 'ab', `${longest}b`])
+    assert.equal(parseBackupLocation(`s3://${name}/xcron`), null, name);
+});
+
+for (const body of ['', '<html><p>Request Timeout<br></html>', '<Error><Code>RequestTimedOut</Code></Error>'])
+  test(`a 408 with the body "${body}" is retried`, async (t) => {
+    const server = await startMockBucket(t);
+    let requests = 0;
+    server.intercept = () => (++requests % 2 === 1 ? [408, body] : undefined);
+    assert.deepEqual(await testDestination(connect(server), t.signal), { ok: true, value: undefined });
+    assert.equal(requests, 8);
+  });
+
+test('a lasting 408 fails after the last attempt, and another client error at once', async (t) => {
+  const server = await startMockBucket(t);
+  for (const [status, attempts] of [
+    [408, S3_ATTEMPTS_MAX],
+    [409, 1],
+  ] as const) {
+    let requests = 0;
+    server.intercept = () => {
+      requests += 1;
+      return [status, ''];
+    };
+    await assert.rejects(connect(server).list(t.signal), new RegExp(`responded to GET with ${status}`));
+    assert.equal(requests, attempts);
+  }
+});
+
+test('a repeated deletion succeeds although Google responds with 404, unless the bucket is missing', async (t) => {
+  const server = await startMockBucket(t);
+  server.objects.set('p/old', Buffer.alloc(1));
+  // The first request deletes the object, but fails, so the SDK repeats it.
+  server.intercept = () =>
+    server.objects.delete('p/old') ? SLOW_DOWN : [404, '<Error><Code>NoSuchKey</Code></Error>'];
+  await connect(server).remove('old', t.signal);
+  assert.equal(server.objects.size, 0);
+  server.intercept = () => [404, '<Error><Code>NoSuchBucket</Code></Error>'];
+  await assert.rejects(connect(server).remove('old', t.signal), /DELETE with 404 \(NoSuchBucket\)/);
+});
+
+for (const [title, page, token] of [
+  ['first page has no token', 1, ''],
+  ['second page has an empty token', 2, '<NextContinuationToken/>'],
+  ['first page has only the marker of the older API', 1, '<NextMarker>p/x</NextMarker>'],
+] as const)
+  test(`a restore refuses a truncated listing whose ${title}`, async (t) => {
+    const server = await startMockBucket(t);
+    for (const atMs of [1, 2, 3, 4, 5]) server.objects.set(`p/${nameEarlierBackup('own', atMs)}`, Buffer.alloc(1));
+    const contents = `<Contents><Key>p/${nameEarlierBackup('own', 3)}</Key></Contents>`;
+    const truncated = `<ListBucketResult><IsTruncated>true</IsTruncated>${contents}${token}</ListBucketResult>`;
+    let requests = 0;
+    server.intercept = () => (++requests === page ? [200, truncated] : undefined);
+    const flags = ['--data-dir', join(createTemporaryDirectory(t), 'data'), '--backup-s3-endpoint', server.url];
+    const { out, err } = await runCliInProcess(['store', 'restore', 's3://backups/p', ...flags], CREDENTIALS);
+    assert.match(err, /nothing was changed: .*truncated the listing without a continuation token/);
+    assert.doesNotMatch(out, /Restoring/);
+  });
 
 test('an unexpected response is explained', async (t) => {
   const server = await startMockBucket(t);

@@ -64,7 +64,7 @@ export async function startMockBucket(t: TestContext, tls?: KeyAndCertificate): 
       const next = keys.length > PAGE_KEYS ? `<NextContinuationToken>${page.at(-1)}</NextContinuationToken>` : '';
       return respond(
         200,
-        `<ListBucketResult><Name>backups</Name>${page.map((one) => `<Contents><Key>${one}</Key></Contents>`).join('')}${next}</ListBucketResult>`,
+        `<ListBucketResult><Name>backups</Name><IsTruncated>${next !== ''}</IsTruncated>${page.map((one) => `<Contents><Key>${one}</Key></Contents>`).join('')}${next}</ListBucketResult>`,
       );
     }
     if (query.has('uploads')) {
