@@ -59,14 +59,14 @@ export function createBackupBucket(options: BucketOptions): BackupDestination {
 
   return {
     locate: (name) => `s3://${options.bucket}/${keyOf(name)}`,
-    async list(abortSignal) {
+    async list(abortSignal, { mayBePartial } = { mayBePartial: false }) {
       const names: string[] = [];
       const query: ListObjectsV2Request = { Bucket: options.bucket, Prefix: keyOf(BACKUP_NAME_PREFIX), Delimiter: '/' };
       for (let count = 0; count < S3_LIST_PAGES_MAX; count += 1) {
         const page = await call('GET', (s3) => s3.listObjectsV2(query, { abortSignal }));
         for (const { Key = '' } of page.Contents ?? []) names.push(Key.slice(keyOf('').length));
         // A partial listing can lack the newest backups: https://github.com/minio/minio-go/pull/1704
-        if (page.IsTruncated && !page.NextContinuationToken)
+        if (page.IsTruncated && !page.NextContinuationToken && !mayBePartial)
           throw new Error('the S3 server truncated the listing without a continuation token');
         if (!page.NextContinuationToken) return names;
         query.ContinuationToken = page.NextContinuationToken;

@@ -20,8 +20,8 @@ export interface OpenBackup {
 export interface BackupDestination {
   /** Returns the path or URL of a file, for messages. */
   locate(name: string): string;
-  /** Returns the file names, without those in subdirectories. */
-  list(signal: AbortSignal): Promise<readonly string[]>;
+  /** Returns the file names, without those in subdirectories. Fails if it cannot get all, unless `mayBePartial` is set. */
+  list(signal: AbortSignal, options?: { readonly mayBePartial: boolean }): Promise<readonly string[]>;
   /** Returns the size of a file in bytes. */
   size(name: string, signal: AbortSignal): Promise<number>;
   /** Removes the partial files that a killed node of this cluster left behind. */

@@ -142,7 +142,8 @@ export class BackupScheduler {
   /** Returns the newest verified backup, which is a new one if one was due. */
   async #backUpIfDue(clusterId: string): Promise<StoredBackup> {
     const { source, destination, clock, intervalMs, keep } = this.#options;
-    const all = parseBackupNames(await destination.list(this.#abort.signal));
+    // A partial listing only causes an early backup, and keeps more of the old ones.
+    const all = parseBackupNames(await destination.list(this.#abort.signal, { mayBePartial: true }));
     const own = all.filter((backup) => backup.clusterId === clusterId);
     this.#corrupt = new Set(own.map(({ name }) => name).filter((name) => this.#corrupt.has(name)));
     const newest = own.find((backup) => this.#isPlausible(backup));

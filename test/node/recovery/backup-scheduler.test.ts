@@ -129,6 +129,15 @@ test('a corrupt or future-dated backup does not postpone the next one, and is de
   assert.deepEqual(keysOf(bucket), [keyOf(-2), keyOf(0)]);
 });
 
+test('backups continue although the listing is truncated without a token', async (t) => {
+  const bucket = await startMockBucket(t);
+  const truncated = '<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>';
+  bucket.intercept = ({ url }) => (url?.includes('list-type') ? [200, truncated] : undefined);
+  const { runAt, state } = createNode(t, bucket);
+  for (const hour of [0, 0.5, 1]) await runAt(hour);
+  assert.deepEqual([keysOf(bucket), state.problems], [[keyOf(0), keyOf(1)], []]);
+});
+
 test('a backup counts as a success even if rotation fails', async (t) => {
   const bucket = await startMockBucket(t);
   bucket.faults = { DELETE: 'reject' };
