@@ -14,7 +14,7 @@ const ROUTES = [
 ];
 
 for (const [method, path, toBody] of ROUTES)
-  test(`${method} ${path} warns of a week of dates beside one weekday`, async () => {
+  test(`${method} ${path} warns of a week of dates beside one weekday, and of a star before a step`, async () => {
     const findWarnings = async (schedule) => {
       const { status, text, json } = await createTestServer().inject(method, path, { json: toBody(schedule) });
       assert.ok(status < 300, text);
@@ -23,4 +23,6 @@ for (const [method, path, toBody] of ROUTES)
     assert.match(String(await findWarnings('0 19 1-7 * 3')), /every Wednesday.*write "0 19 1-7 \* \+3"$/);
     assert.equal(await findWarnings('0 19 1-7 * +3'), undefined);
     assert.equal(await findWarnings('0 4 1,15 * 5'), undefined);
+    assert.match(String(await findWarnings('* */6 * * *')), /every minute.*write "0 \*\/6 \* \* \*"$/);
+    assert.equal(await findWarnings('* 9-17 * * *'), undefined);
   });
