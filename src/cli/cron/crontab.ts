@@ -18,7 +18,7 @@ import {
 } from '../import/crontab-parser.ts';
 import type { LineDiagnostic } from '../import/import-entry.ts';
 import type { CronOptions } from './cron-options.ts';
-import { type LineSettings, parseLineSettings, SETTINGS_COMMENT } from './line-settings.ts';
+import { hasMisplacedSettings, type LineSettings, parseLineSettings, SETTINGS_COMMENT } from './line-settings.ts';
 import { readMailto } from './mailto.ts';
 
 /**
@@ -61,6 +61,10 @@ const SUPERCRONIC_YEAR_MAX = 2099;
 const VARIABLES_MAX = 1_000;
 const IGNORED_FLAGS_MESSAGE =
   '-n, -q and a leading dash have no effect: only failures alert, and every run is logged. To store no output, set output=off';
+const MISPLACED_SETTINGS_MESSAGE =
+  'these settings are ignored: write them on their own line above the command, as "# xcron: NAME=VALUE", with the colon';
+const AFTER_MACRO_MESSAGE =
+  'a crontab has no @after: give this line the times of the other line, and write "# xcron: after=NAME" above it';
 const VARIABLE_WARNINGS = new Map([
   ['MAILTO', 'MAILTO has no effect without --mailto: failures go to --on-failure-url'],
   ['MAILFROM', "MAILFROM has no effect: the sender is the node's --mail-from"],
@@ -90,6 +94,7 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
     }
     const isBlank = content === '' || content.startsWith('#');
     const problem = isBlank ? null : content.includes('\0') ? 'the line has a null byte' : findLineProblem(content);
+    if (problem === null && hasMisplacedSettings(content)) warn(MISPLACED_SETTINGS_MESSAGE);
     const assignment = problem === null ? parseAssignment(content) : null;
     // Otherwise the settings of a line that was commented out would apply to the next one.
     if (comment !== null && (isBlank || assignment !== null))
@@ -144,6 +149,7 @@ function readEntry(
 ): Result<Omit<CrontabEntry, keyof LineScope | 'line'>, string> {
   // In cronie, a leading dash turns off logging.
   const entry = content.replace(/^-(?=[^\s-])/, '');
+  if (/^@after\b/i.test(entry)) return refused(AFTER_MACRO_MESSAGE);
   const isMacro = entry.startsWith('@');
   const fieldCount = isMacro ? (/^@every\s/i.test(entry) ? 2 : 1) : countTimeFields(entry);
   if (fieldCount > 5 && dialect === 'cron')

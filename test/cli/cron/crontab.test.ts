@@ -140,6 +140,74 @@ test('settings apply only to the command directly below them', () => {
   );
 });
 
+test('misplaced settings have no effect, and get a warning for their line', () => {
+  const comments = [
+    '# xcron name=b after=a',
+    '#XCRON deadline = 2h',
+    '# xcron - attempts=3',
+    '# xcron：name=b',
+    '# xcron after: a',
+    '# xcron nmae=b after=a',
+    '# xcorn: name=b',
+    '# cron: after=a',
+    '# after=a+c',
+    '# name=b, overlap=skip',
+    '# @after a',
+    "# Bob's upload, xcron: after=a",
+    'xcron:after=a',
+    '@after=a',
+  ];
+  const commands = [
+    'b # xcron: after=a',
+    'b "#" #xcron name="b"',
+    'b# xcron: after=a',
+    'b xcron: after=a',
+    'b # after=a',
+    '@after a b',
+  ];
+  for (const dialect of ['cron', 'supercronic'])
+    for (const lines of [
+      ...comments.map((text) => [text, '@daily b']),
+      ...commands.map((text) => [`@daily ${text}`]),
+    ]) {
+      const { entries, errors, warnings } = parse(['# xcron: name=a', '@daily a', ...lines], { dialect });
+      assert.deepEqual([errors, entries.length, entries[1]?.settings.after], [[], 2, undefined], lines[0]);
+      assert.match(warnings.map(({ line, reason }) => `${line} ${reason}`).join('\n'), /^3 .*"# xcron: .*$/, lines[0]);
+    }
+});
+
+test('comments and commands that only resemble settings get no warning', () => {
+  for (const text of [
+    '# xcron runs this file after the deploy',
+    '# xcron output: see the dashboard',
+    '#name=backup',
+    '# 0 3 * * * report after=yesterday',
+    '# # xcron: name=b after=a',
+    '@daily logger -t xcron name=b',
+    '@daily report name=b after=a # see the wiki',
+    '@daily curl https://example.com/#after=a',
+    '@daily echo "a # xcron: name=b" \' # after=a\'',
+  ])
+    assert.deepEqual(parse([text, '@daily c']).warnings, [], text);
+});
+
+test('a dry run warns of misplaced settings, and suggests expressions in the dialect of the file', async (t) => {
+  const path = join(createTemporaryDirectory(t), 'crontab');
+  for (const [dialect, text, warning] of [
+    ['cron', '# xcron name=b after=a\n@daily b', 'with the colon'],
+    ['cron', '* */6 * * * b', 'write "0 */6 * * *"'],
+    ['supercronic', '* */6 * * * b', 'write "0 */6 * * *"'],
+    ['supercronic', '* */15 * * * * * b', 'write "0 */15 * * * * *"'],
+    ['supercronic', '* */6 * * * 2090-2095 b', 'write "0 0 */6 * * * 2090-2095"'],
+    ['supercronic', '0 0 9 1-7 * MON 2090 b', 'write "0 0 9 1-7 * +MON 2090-2090"'],
+  ] as const) {
+    writeFileSync(path, `CRON_TZ=UTC\n${text}\n`);
+    const { code, err } = await runCliInProcess(['cron', path, '--dry-run', '--dialect', dialect]);
+    assert.equal(code, 0, err);
+    assert.ok(err.startsWith(`xcron: warning: ${path}:2: `) && err.endsWith(warning), err);
+  }
+});
+
 test('a default name has the program, and never a part of a variable', () => {
   const nameOf = (command: string): string =>
     nameLines([{ user: null, command, input: '', timing: [] }])[0]?.replace(/-[\da-f]{8}$/, '') ?? '';
@@ -184,6 +252,8 @@ test('a dry run prints the next runs, and fails on a bad line with its cause', a
     ['# xcron: dedline=1h\n@daily a', /did you mean deadline/],
     ['# xcron: attempts=0\n@daily a', /allowed: 1 to 100/],
     ['# xcron: name=a\n@daily a\n# xcron: name=a\n@daily b', /:4: line 2 has the name a too/],
+    ['@after dump upload', /:1: .*write "# xcron: after=NAME" above it/],
+    ['@daily a\n@AFTER:dump', /:2: .*write "# xcron: after=NAME" above it/],
     ['CRON_TZ=Mars/Olympus\n@daily a', /not a known time zone/],
     ['@daily root backup', /add --users or --no-users/],
     ['@daily a\n'.repeat(1_001), /1000 commands/],
