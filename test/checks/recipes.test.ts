@@ -13,6 +13,8 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { findProgram } from '../../ops/tools/system-tools.ts';
 import { connect, type Execution, type Task, type Xcron } from '../../src/client/client.ts';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
+import { parseSchedule } from '../../src/schedule/parse.ts';
+import { previewFires } from '../../src/schedule/preview.ts';
 import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { NEVER_DUE } from '../harness/schedules.ts';
@@ -328,6 +330,44 @@ describe('the recipes in the docs', () => {
     assert.match(output, /dkron-next loses these settings: expires_at\n/);
     assert.match(output, /dkron-orphan is skipped: it runs after dkron-off, which is not converted/);
     assert.match(output, /dkron-after-once is skipped: it runs after dkron-once, which runs only once/);
+  });
+
+  async function runDkronScript(t: TestContext, body: string): Promise<string> {
+    const dkron = createServer((_, response) => response.end(body)).listen(0, '127.0.0.1');
+    t.after(() => dkron.close());
+    await once(dkron, 'listening');
+    return reader.runProgram('from-dkron.mjs', { 8080: (dkron.address() as AddressInfo).port });
+  }
+
+  test('the Dkron recipe keeps the days on which a job runs', async (t) => {
+    // The numbers of runs in January 2038, which starts on a Friday.
+    const cases = [
+      ['0 0 9 */2 * 1', 18],
+      ['0 0 9 ?/10 * MON', 7],
+      ['0 0 9 15 * */3', 15],
+      ['0 0 9 */2 * *', 16],
+      ['0 0 9 */1 * 1', 4],
+      ['0 0 9 5,* * 1', 4],
+      ['0 0 9 ? * 1', 4],
+      ['TZ=Etc/GMT 0 0 9 */2 * 1', 18],
+    ] as const;
+    const job = { ...DKRON_JOB, executor: 'http', executor_config: { url: 'http://127.0.0.1:9/' } };
+    const jobs = cases.map(([schedule], index) => ({ ...job, name: `days-${index}`, schedule }));
+    const { tasks } = JSON.parse(await runDkronScript(t, JSON.stringify(jobs)));
+    const nowMs = Date.UTC(2038, 0, 1);
+    for (const [index, [written, count]] of cases.entries()) {
+      const parsed = parseSchedule(tasks[index].schedule, { timezone: 'UTC', dst: 'skip', nowMs, seed: '' });
+      assert.ok(parsed.ok, written);
+      const runs = previewFires(parsed.value, nowMs, 31).filter(({ local }) => local.startsWith('2038-01'));
+      assert.equal(runs.length, count, written);
+    }
+  });
+
+  test('the Dkron recipe reports invalid JSON', async (t) => {
+    for (const body of ['', '[{"name": "a"},]', '<html>', '{"error": "no leader"}'])
+      await assert.rejects(runDkronScript(t, body), /\/v1\/jobs did not return a valid JSON list of jobs/);
+    const job = { ...DKRON_JOB, name: 'a', schedule: '@daily', executor: 'http', executor_config: { headers: 'A: b' } };
+    assert.match(await runDkronScript(t, JSON.stringify([job])), /a is skipped: its headers are not a valid JSON list/);
   });
 
   test('this file runs every program and command block of the recipe pages', () => {

@@ -104,8 +104,9 @@ export async function createDocsReader({ nodeUrl, tarball, stubs = {} }: DocsRea
   async function waitForExit(child: ChildProcess, what: string): Promise<string> {
     const { output, ended } = captureChildOutput(child);
     const timeout = setTimeout(() => killGroup(child), COMMAND_TIMEOUT_MS);
-    assert.equal(await ended, 0, `${what}\n${output()}`);
+    const code = await ended;
     clearTimeout(timeout);
+    assert.equal(code, 0, `${what}\n${output()}`);
     return output();
   }
 
