@@ -139,10 +139,18 @@ test('a restricted token can neither see nor take a key that others wait for', a
   const { token } = await (await fetch(`${node.url}/v1/tokens`, { method: 'POST', headers, body })).json();
   const team = connect({ url: node.url, token });
   const task = { schedule: DISTANT_CRON, callback: { url: 'http://127.0.0.1:9/' } };
-  await admin.put('secret', task);
+  const { task: secret } = await admin.put('secret', task);
   await admin.put('waits', { ...task, after: ['secret'] });
   const own = { ...task, tags: ['team'] };
   await assert.rejects(team.put('mine', { ...own, after: ['secret'] }), /no scheduled or paused task has the key/);
+  for (const [key, remedy] of [
+    ['key:secret', 'write "secret", without "key:"'],
+    ['key:absent', 'write "absent", without "key:"'],
+    [secret.id, 'write the key of the task, not its ID. If it has no key, give it one'],
+  ]) {
+    const [{ error }] = await team.putAll([{ ...own, key: 'mine', after: [key] }]);
+    assert.equal(error.errors[0].message, `no scheduled or paused task has the key "${key}": ${remedy}`);
+  }
   await admin.cancel({ key: 'secret' });
   await assert.rejects(team.put('secret', own), { code: 'key_taken' });
   await team.put('mine', own);

@@ -101,7 +101,7 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
     terminal.err(
       escapeControlCharacters(`xcron: warning: ${formatNameList(warned.map(({ key }) => key))}: ${message}`),
     );
-  for (const dropped of outcome.droppedRuns) printDroppedRuns(terminal, dropped, outcome.namespace);
+  for (const dropped of outcome.droppedRuns) printDroppedRuns(terminal, dropped, outcome.namespace, isDryRun);
   // Without this warning, a task would keep running unnoticed after its entry was removed, or was given another key and
   // schedule.
   if (unlisted.length > 0)

@@ -15,13 +15,15 @@ export function printDroppedRuns(
   terminal: Terminal,
   dropped: WriteEffects['dropped_runs'],
   namespace: string | null,
+  isDryRun = false,
 ): void {
+  const prefix = `xcron: the change ${isDryRun ? 'would drop' : 'dropped'}`;
   const { items = [], count = 0, incomplete } = dropped ?? {};
   for (const { task, nominal_at: nominalAt = '', scheduled_at: dueAt = '' } of items) {
     const times = escapeControlCharacters(nominalAt === dueAt ? nominalAt : `${nominalAt} (due at ${dueAt})`);
-    terminal.err(`xcron: the change dropped the run of ${formatTaskReference(task, namespace)} for ${times}`);
+    terminal.err(`${prefix} the run of ${formatTaskReference(task, namespace)} for ${times}`);
   }
   const more = count - items.length;
-  if (more > 0) terminal.err(`xcron: the change dropped ${more} more ${more === 1 ? 'run' : 'runs'}`);
+  if (more > 0) terminal.err(`${prefix} ${more} more ${more === 1 ? 'run' : 'runs'}`);
   if (incomplete) terminal.err('xcron: not all tasks were checked for dropped runs: see "xcron task missed"');
 }

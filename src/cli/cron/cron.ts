@@ -21,6 +21,7 @@ import type { CronOptions } from './cron-options.ts';
 import { CronProcess } from './cron-process.ts';
 import { CrontabFiles } from './crontab-files.ts';
 import { toOwnerTag } from './line-schedules.ts';
+import { listLinkWarnings } from './link-preview.ts';
 import { type Crontab, toCrontab, toYearBounds } from './load-crontab.ts';
 
 const EMBEDDED_APP = 'cron';
@@ -52,6 +53,8 @@ export async function runCron(
   // An existing app may have stored the zone that was misread. `--dry-run` does not see that zone.
   if (!crontab.ok && (options.dryRun || system.misread === null)) return printUsageError(terminal, crontab.error);
   if (crontab.ok && options.dryRun) {
+    for (const warning of listLinkWarnings(crontab.value, options.app ?? EMBEDDED_APP, Date.now()))
+      print(`warning: ${warning}`);
     printPreview(crontab.value, terminal);
     return unusable.length > 0 ? EXIT_CODES.usage : EXIT_CODES.done;
   }

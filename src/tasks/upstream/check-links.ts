@@ -43,7 +43,7 @@ export function checkLinks(
     if (task === 'assumed') continue;
     // A task outside the caller's scope looks like a missing one.
     if (task?.finishedAtMs !== null || !isInScope(task, scope))
-      return refuse(`no scheduled or paused task has the key ${JSON.stringify(key)}: create it first`);
+      return refuse(`no scheduled or paused task has the key ${JSON.stringify(key)}: ${suggestRemedy(key)}`);
     if (task.definition.schedule.kind === 'once')
       return refuse(`${JSON.stringify(key)} is a one-time task, and only recurring tasks can be linked`);
     schedules.set(key, findSourceSchedule(task.definition, ancestors));
@@ -52,6 +52,15 @@ export function checkLinks(
     return refuse(`the links would form a cycle, because one of these tasks waits for ${JSON.stringify(draft.key)}`);
   if (ancestors.size > ANCESTORS_MAX) return refuse(TOO_MANY_ANCESTORS);
   return draft.schedule === INHERITED_SCHEDULE ? inheritSchedule(schedules) : ok(null);
+}
+
+/** Other commands take `key:KEY` or an ID. The remedy depends only on the text, so it reveals no task. */
+function suggestRemedy(key: string): string {
+  const [, bareKey] = /^key:\s*(.+)$/.exec(key) ?? [];
+  if (bareKey !== undefined) return `write ${JSON.stringify(bareKey)}, without "key:"`;
+  return /^\d{15,19}$/.test(key)
+    ? 'write the key of the task, not its ID. If it has no key, give it one'
+    : 'create it first';
 }
 
 /** Follows an inherited schedule to its source, which may have changed before the copies have. */

@@ -57,10 +57,85 @@ test('a task of another namespace does not hide a cycle', async (t) => {
   assert.match(err, /the links form a cycle: \w+ runs after \w+ runs after \w+\n/);
 });
 
-test('apply warns of an upstream task that the same file creates', async (t) => {
+test('a dry run has the warnings of the real apply, for the tasks as the file defines them', async (t) => {
+  const { apply, run } = await startNode(t);
+  async function expectWarning(tasks: readonly object[], pattern: RegExp): Promise<void> {
+    const { err } = await apply(tasks, '--dry-run');
+    assert.match(err, pattern);
+    assert.equal((await apply(tasks)).err, err.replaceAll('would drop', 'dropped'));
+  }
+  const upload = { ...UPLOAD, schedule: '30 1 * * *' };
+  const dumpAt = (schedule: string) => [upload, { ...DUMP, schedule }];
+  await expectWarning([upload, DUMP], /^xcron: warning: upload: "dump" is due 30m after this task/m);
+  await expectWarning(dumpAt('45 3 * * *'), /upload: "dump" is due 135m after this task/);
+  await expectWarning(dumpAt('30 1 * * *'), /^(?!.*warning)/s);
+  await expectWarning(dumpAt('0 1 * * 0'), /"dump" has no successful run yet/);
+  await run('task', 'pause', 'key:dump');
+  await expectWarning(dumpAt('0 1 * * *'), /"dump" is paused/);
+  await run('task', 'cancel', 'key:dump');
+  await expectWarning(dumpAt('31 1 * * *'), /"dump" is due 1m after this task/);
+
+  const others = (fields: object, root: object = {}) => [
+    ...dumpAt('0 1 * * *'),
+    task('root', { schedule: '0 4 * * *', ...root }),
+    task('leaf', { after: ['root'], ...fields }),
+  ];
+  await expectWarning(others({ timezone: 'Asia/Tokyo' }), /leaf: "timezone" has no effect/);
+  await expectWarning(others({ schedule: '0 5 * * *', after: [] }), /leaf: the task no longer runs after "root"/);
+  const paused = task('paused', { schedule: '@daily', initial: { paused: true } });
+  await expectWarning([...others({ after: ['paused'] }), paused], /leaf: "paused" is paused/);
+});
+
+test('a dry run warns of a task whose calendar is new in the file', async (t) => {
+  const { applyText } = await startNode(t);
+  const tasks = [DUMP, { ...UPLOAD, schedule: '40 1 * * *', except: ['office'] }];
+  const text = JSON.stringify({ calendars: [{ name: 'office', days: ['2027-12-24'] }], tasks });
+  const { err } = await applyText(text, '--dry-run');
+  assert.match(err, /upload: "dump" is due 20m after this task/);
+  assert.equal((await applyText(text)).err, err);
+});
+
+test('a dry run lists the run that the real apply drops', async (t) => {
   const { apply } = await startNode(t);
-  const { err } = await apply([{ ...UPLOAD, schedule: '30 1 * * *' }, DUMP]);
-  assert.match(err, /^xcron: warning: upload: "dump" is due 30m after this task/m);
+  await apply([DUMP]);
+  const tasks = [{ ...DUMP, except: ['2027-01-05'] }];
+  const { err } = await apply(tasks, '--dry-run');
+  assert.match(err, /^xcron: the change would drop the run of key:dump for 2027-01-05T02:00/m);
+  assert.equal((await apply(tasks)).err, err.replace('would drop', 'dropped'));
+});
+
+test('another form of after is refused with the right one', async (t) => {
+  const { apply, readTask } = await startNode(t);
+  await apply([DUMP]);
+  const { id } = await readTask('dump');
+  for (const [fields, message] of [
+    [{ after: 'dump' }, /after: must be an array or null; write after: \[dump\], which is \["dump"\] in JSON and TOML/],
+    [{ after: 'dump, db-2' }, /write after: \[dump, db-2\]/],
+    [{ depends_on: ['dump'] }, /depends_on: is not a known field; write after: \[dump\]/],
+    [{ dependsOn: 'dump' }, /dependsOn: is not a known field; write after: \[dump\]/],
+    [{ needs: ['dump', 'load'] }, /needs: is not a known field; write after: \[dump, load\]/],
+    [{ needs: 'https://user:secret@example.com' }, /write after: \[KEY\]/],
+    [{ needs: [{ job: 'dump' }] }, /write after: \[KEY\]/],
+    [{ after: ['key:dump'] }, /"key:dump": write "dump", without "key:"$/m],
+    [{ after: [id] }, /write the key of the task, not its ID/],
+    [{ after: [Number(id)] }, /after.0: must be a string: the key of a task \(not its ID\)/],
+    [{ after: [' dump'] }, /after.0: must be the key of a task .* without spaces at the beginning or end/],
+    [{ after: ['2027'] }, /"2027": create it first/],
+  ] as const) {
+    const { code, err } = await apply([DUMP, task('upload', fields)]);
+    assert.match(err, message);
+    assert.equal(code, 1);
+  }
+});
+
+test('--after trims a key, and accepts one that only looks like a reference', async (t) => {
+  const { apply, run, readTask } = await startNode(t);
+  const id = '289057701458138645';
+  await apply([DUMP, task('key:load', { schedule: '0 2 * * *' }), task(id, { schedule: '0 2 * * *' })]);
+  const create = (after: string) => run('task', 'create', '--key', 'b', '--url', DUMP.callback.url, '--after', after);
+  assert.match((await create('key:dump')).err, /write "dump", without "key:"/);
+  await create(` dump,key:load,${id}`);
+  assert.deepEqual((await readTask('b')).after, ['dump', 'key:load', id]);
 });
 
 test('a dry run shows an omitted schedule as inherited', async (t) => {

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { syncSchedules } from '../../../src/cli/cron/line-schedules.ts';
 import { checkCrontabFile, listLines } from '../../../src/cli/cron/load-crontab.ts';
 import { connect } from '../../../src/client/client.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 import { startServedNode } from '../served-node.ts';
 
 const line = (settings: string, schedule = '0 2 * * *'): string => `# xcron: ${settings}\n${schedule} true\n`;
@@ -37,6 +40,9 @@ test('a file is rejected unless after names different scheduled lines above', ()
   const tooMany = Array.from({ length: 21 }, (_, index) => `n${index}`).join('+');
   for (const [text, message] of [
     [line('after=a') + line('name=a'), /:2: after names a, but no line above it in this file has name=a$/],
+    [line('name=a') + line('after=key:a'), /"after=key:a" is invalid; allowed: .* names of lines above/],
+    [line('name=a') + line('after=" a"'), /is invalid; allowed: .* names of lines above/],
+    [line('name=a') + line('after=289057701458138645'), /no line above it in this file has name=289057701458138645$/],
     [line('name=a after=a'), /:2: a line cannot run after itself$/],
     [line('name=a') + line('after=a+a'), /:3: "after=a\+a" is invalid; allowed: up to 20 different names/],
     [line('name=a') + line('after=a+'), /is invalid/],
@@ -61,6 +67,24 @@ test("a line never waits for another file's line of the same name", () => {
   const { lines, printed } = load(line('name=a'), line('name=a') + line('name=b after=a'));
   assert.match(printed, /crontab1:4 does not run: it runs after a, whose name is taken/);
   assert.equal(lines.length, 1);
+});
+
+test('a dry run has the warnings that the node returns for linked lines', async (t) => {
+  const { sync } = await startNode(t);
+  const path = join(createTemporaryDirectory(t), 'crontab');
+  for (const [upstream, dependent, pattern] of [
+    ['0 2 * * *', line('name=b after=a', '30 1 * * *'), /:5: "cron:a" is due 30m after this task/],
+    ['5 4 * * *', line('name=b after=a', '0 2 * * *'), /:5: "cron:a" is due 125m after this task/],
+    ['0 2 * * *', line('name=b after=a misfire=all overlap=skip'), /:5: "misfire: all" with "overlap: skip"/],
+    ['0 2 * * *', line('name=b after=a'), /^$/],
+    ['*/10 * * * *', line('name=b after=a', '55 2 * * *'), /^$/],
+  ] as const) {
+    const text = `CRON_TZ=UTC\n${line('name=a', upstream)}${dependent}`;
+    writeFileSync(path, text);
+    const { code, err } = await runCliInProcess(['cron', path, '--dry-run', '--no-users']);
+    assert.match(err, pattern);
+    assert.deepEqual([code, err.replace(`xcron: warning: ${path}`, '/crontab0')], [0, await sync(text)]);
+  }
 });
 
 test('linked lines keep their times, and the warnings of the node are printed', async (t) => {

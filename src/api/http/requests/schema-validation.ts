@@ -2,6 +2,7 @@ import compilerOf from '@fastify/ajv-compiler';
 import type { FastifySchemaCompiler } from 'fastify';
 import { VALIDATION_ERRORS_MAX } from '../limits.ts';
 import type { FieldError } from '../responses/api-error.ts';
+import { AFTER_SYNONYMS, formatAfterHint } from './after-hint.ts';
 
 /** An error that Ajv reports for a value that does not match its schema. */
 export interface SchemaViolation {
@@ -9,6 +10,8 @@ export interface SchemaViolation {
   readonly instancePath: string;
   readonly params: Readonly<Record<string, unknown>>;
   readonly message?: string | undefined;
+  /** The value at `instancePath`. */
+  readonly data?: unknown;
   readonly parentSchema?:
     | Readonly<{ description?: string; pattern?: string; properties?: Readonly<Record<string, unknown>> }>
     | undefined;
@@ -17,8 +20,8 @@ export interface SchemaViolation {
 export const escapeJsonPointer = (name: string): string => name.replaceAll('~', '~0').replaceAll('/', '~1');
 
 /**
- * Converts Ajv violations to field errors that state the path, the problem and what is allowed. The value is never
- * echoed, because it may be a secret (invariant I11).
+ * Converts Ajv violations to field errors that state the path, the problem and what is allowed. No value other
+ * than a task key is echoed, because it may be a secret (invariant I11).
  */
 export function toFieldErrors(violations: readonly SchemaViolation[]): FieldError[] {
   const reported = violations.slice(0, VALIDATION_ERRORS_MAX).map(toFieldError);
@@ -27,14 +30,21 @@ export function toFieldErrors(violations: readonly SchemaViolation[]): FieldErro
   return reported;
 }
 
-function toFieldError({ keyword, instancePath, params, message, parentSchema }: SchemaViolation): FieldError {
+function toFieldError({ keyword, instancePath, params, message, parentSchema, data }: SchemaViolation): FieldError {
   const path = instancePath;
   switch (keyword) {
     case 'required':
       return { path: `${path}/${escapeJsonPointer(String(params.missingProperty))}`, message: 'is required' };
     case 'additionalProperties':
-      return unknownFieldError(path, String(params.additionalProperty), Object.keys(parentSchema?.properties ?? {}));
+      return unknownFieldError(
+        path,
+        String(params.additionalProperty),
+        Object.keys(parentSchema?.properties ?? {}),
+        data,
+      );
     case 'type':
+      if (path === '/after' && String(params.type).includes('array'))
+        return { path, message: `must be ${formatType(params.type)}${formatAfterHint(data)}` };
       // For a string with a pattern, the description is more helpful, as in "a duration such as 30s".
       if (parentSchema?.pattern !== undefined && parentSchema.description !== undefined)
         return { path, message: `must be ${formatType(params.type)}: ${parentSchema.description}` };
@@ -65,11 +75,14 @@ function toFieldError({ keyword, instancePath, params, message, parentSchema }: 
 
 /**
  * Reports an unknown field. If it differs from a known field only in case or separators (`taskId`, `Task-Id`,
- * `task_id`), the message suggests the correct name.
+ * `task_id`), the message suggests the correct name. It also does for a task's synonyms of `after`.
  */
-function unknownFieldError(path: string, name: string, known: readonly string[]): FieldError {
+function unknownFieldError(path: string, name: string, known: readonly string[], parent: unknown): FieldError {
   const suggestion = known.find((one) => normalizeName(one) === normalizeName(name));
-  const hint = suggestion === undefined ? '' : `; write ${suggestion}`;
+  let hint = suggestion === undefined ? '' : `; write ${suggestion}`;
+  // In a query, `after` is a cursor.
+  if (known.includes('after') && known.includes('schedule') && AFTER_SYNONYMS.includes(normalizeName(name)))
+    hint = formatAfterHint(Reflect.get(Object(parent), name));
   return { path: `${path}/${truncateName(escapeJsonPointer(name))}`, message: `is not a known field${hint}` };
 }
 

@@ -1,13 +1,17 @@
+import type { PlannedTasks } from '../../../../node/service/writes/links.ts';
 import type { Schedule } from '../../../../schedule/types.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
+import type { SchedulePlanner } from '../../../../tasks/occurrences/due-times.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import type { Ancestor } from '../../../../tasks/upstream/check-links.ts';
 import {
   describeRemovedLinks,
   findDependentsWarning,
   findTimeZoneWarning,
   findUpstreamWarning,
   type UpstreamAction,
+  type UpstreamTask,
 } from '../../../../tasks/upstream/link-warnings.ts';
 import type { ApiContext } from '../../route.ts';
 
@@ -20,24 +24,32 @@ interface WrittenTask extends Pick<TaskDraft, 'namespace' | 'key' | 'after'> {
   readonly timezone?: string | undefined;
 }
 
+/** A dry run adds what it would have written, so that it gets the warnings of a real write. */
+export interface WriteContext extends ApiContext {
+  readonly planned?: PlannedTasks | undefined;
+  /** Also knows the assumed calendars. */
+  readonly planner?: SchedulePlanner | undefined;
+}
+
 /** `before` is the task before the write, if it existed. */
 export async function findLinkWarnings(
   { namespace, key, after, schedule, timezone }: WrittenTask,
   before: TaskSummary | undefined,
-  context: ApiContext,
+  context: WriteContext,
 ): Promise<readonly string[]> {
-  const { node, clock, defaults } = context;
+  const { node, clock, defaults, planned, planner = node.planner } = context;
   const readByKey = (key: string) => node.read('taskSummary', { key, ...(namespace !== undefined && { namespace }) });
   const warnings = await Promise.all(
     (after ?? []).map(async (upstreamKey, at) => {
       const read = await readByKey(upstreamKey);
-      if (!read.ok || read.value === undefined) return null;
+      const upstream = read.ok ? applyPlan(read.value, planned?.get(upstreamKey)) : undefined;
+      if (upstream === undefined) return null;
       // No run will fail if this task has finished too.
-      const own = read.value.finishedAtMs === null || key == null ? null : await readByKey(key);
+      const own = upstream.finishedAtMs === null || key == null ? null : await readByKey(key);
       if (own?.ok === true && own.value?.finishedAtMs !== null) return null;
-      const warning = findUpstreamWarning(read.value, schedule, { nowMs: clock.nowMs(), planner: node.planner });
+      const warning = findUpstreamWarning(upstream, schedule, { nowMs: clock.nowMs(), planner });
       const isZoneIgnored = schedule === null && at === 0 && timezone !== undefined && timezone !== defaults.timezone;
-      return warning ?? (isZoneIgnored ? findTimeZoneWarning(read.value, timezone) : null);
+      return warning ?? (isZoneIgnored ? findTimeZoneWarning(upstream, timezone) : null);
     }),
   );
   if (before?.finishedAtMs === null) {
@@ -46,6 +58,12 @@ export async function findLinkWarnings(
       warnings.push(...(await findDependentsWarnings(before, 'loss', context)));
   }
   return warnings.filter((warning) => warning !== null);
+}
+
+/** A changed task keeps its runs. A cancelled task is replaced by a new one. */
+function applyPlan(stored: TaskSummary | undefined, planned: Ancestor | undefined): UpstreamTask | undefined {
+  if (planned === undefined || planned === 'assumed') return stored;
+  return stored?.state === 'cancelled' ? planned : { ...stored, ...planned };
 }
 
 const DEPENDENTS_READ_MAX = 100;
