@@ -180,7 +180,11 @@ test('comments and commands that only resemble settings get no warning', () => {
   for (const text of [
     '# xcron runs this file after the deploy',
     '# xcron output: see the dashboard',
+    '# Run by xcron after midnight',
     '#name=backup',
+    '#name=backup output=/var/backups',
+    '# 0 3 * * * b # xcron: after=a',
+    '# # xcron name=b after=a',
     '# 0 3 * * * report after=yesterday',
     '# # xcron: name=b after=a',
     '@daily logger -t xcron name=b',
