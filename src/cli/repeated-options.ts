@@ -6,16 +6,17 @@ import type { Command, Option } from 'commander';
  */
 export function warnOfRepeatedOptions(command: Command, warn: (message: string) => void): void {
   for (const option of command.options.filter((one) => (one.required || one.optional) && !one.variadic)) {
-    const values = new Set<string>();
+    let previous: { readonly text: string | null; readonly stored: unknown } | undefined;
+    let hasWarned = false;
     // commander's own listener has stored the value already.
     command.on(`option:${option.name()}`, (text: string | null) => {
       const stored: unknown = command.getOptionValue(option.attributeName());
-      const alone = text === null ? stored : (option.parseArg?.<unknown>(text, undefined) ?? text);
-      // An option that collects its values stores more than the last one.
-      if (alone !== stored) return;
-      const isNew = !values.has(String(stored));
-      values.add(String(stored));
-      if (isNew && values.size === 2) warn(describeRepetition(option));
+      const isCollected = Array.isArray(stored) || stored === `${previous?.stored},${text}`;
+      // A relative time is stored as an instant, which differs even for the same text.
+      const isReplaced = previous !== undefined && !isCollected && text !== previous.text && stored !== previous.stored;
+      if (isReplaced && !hasWarned) warn(describeRepetition(option));
+      hasWarned ||= isReplaced;
+      previous = { text, stored };
     });
   }
   for (const subcommand of command.commands) warnOfRepeatedOptions(subcommand, warn);

@@ -26,6 +26,13 @@ async function listRepeated(line: string): Promise<readonly string[]> {
   return warnings.map((warning) => warning.replace(/ .*/, ''));
 }
 
+test('a relative time is compared as it was written', async (t) => {
+  let nowMs = Date.UTC(2027, 0, 4);
+  t.mock.method(Date, 'now', () => ++nowMs);
+  assert.deepEqual(await listRepeated('task list --created-from 1h --created-from 2h'), ['--created-from']);
+  assert.deepEqual(await listRepeated('task list --created-from 1h --created-from 1h'), []);
+});
+
 test('an option gets one warning if one of its values is lost', async () => {
   for (const [line, expected] of [
     ['task update 1 --url secret1 --url secret2 --url secret3 --url secret2', ['--url']],
