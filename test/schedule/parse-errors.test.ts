@@ -112,6 +112,10 @@ const MESSAGES: readonly (readonly [string, string])[] = [
     '@reboot',
     '@reboot is not supported: it refers to the startup of one machine, and a task is not tied to a machine.',
   ],
+  ...['@after dump', '@AFTER:dump'].map((text): [string, string] => [
+    text,
+    '@after is not a schedule. To run a task after another, omit its schedule, and write after: [KEY], or --after KEY on the command line.',
+  ]),
   [
     '0 9 ? * MON 2027-2028',
     'A schedule cannot contain a year. Remove "2027-2028", and give the task starts_at 2027-01-01T00:00:00Z and ends_at 2028-12-31T23:59:59Z.',
