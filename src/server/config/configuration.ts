@@ -88,7 +88,12 @@ const VALUE_SHOWN_CHARS_MAX = 80;
 export function loadConfiguration(input: ConfigurationInput): LoadConfigurationResult {
   const { flags, environment, readText } = input;
   const file = input.readsFile === false ? EMPTY_FILE_SETTINGS : readFile(input);
-  const warnings = [...findUnknownVariables(environment), ...findQuotedSecrets(environment), ...file.notes];
+  const warnings = [
+    ...findUnknownVariables(environment),
+    ...findQuotedSecrets(environment),
+    ...findIgnoredFlags(flags),
+    ...file.notes,
+  ];
   if (input.readsFile !== false && file.path === null && !canEnterWorkingDirectory())
     warnings.push('this user cannot enter the working directory, so any xcron.toml in it is ignored');
   const problems = [...file.problems];
@@ -204,6 +209,15 @@ const listSources = ({ flags, environment, defaults }: ConfigurationInput, file:
 function fromFlags(name: SettingName, flags: NodeFlags): RawSetting | undefined {
   const given = listAcceptedNames(name).find((alias) => flags[alias] !== undefined);
   return given && { text: String(flags[given]), from: toCliFlag(given) };
+}
+
+/** The current name of a flag takes precedence over a former one, in any order. */
+function findIgnoredFlags(flags: NodeFlags): string[] {
+  return SETTING_NAMES.filter((name) => flags[name] !== undefined).flatMap((name) =>
+    listAcceptedNames(name)
+      .filter((alias) => flags[alias] !== undefined && flags[alias] !== flags[name])
+      .map((alias) => `${toCliFlag(alias)} is ignored, because it is the former name of ${toCliFlag(name)}`),
+  );
 }
 
 function fromEnvironment(name: SettingName, environment: Environment): RawSetting | undefined {
