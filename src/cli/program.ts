@@ -2,6 +2,7 @@ import { Command, CommanderError, type ErrorOptions, type ParseOptionsResult } f
 import { findNameWithAllWords } from '../lib/text/did-you-mean.ts';
 import { truncateText } from '../lib/text/untrusted-text.ts';
 import { readPackageManifest } from '../server/version.ts';
+import { isAfterSynonym } from '../tasks/upstream/after-synonyms.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, EXIT_CODES_HELP, type ExitCode } from './action.ts';
 import { addApplyCommands } from './apply/apply-commands.ts';
 import { addCalendarCommands } from './calendars.ts';
@@ -135,7 +136,10 @@ class TypoAwareCommand extends Command {
     }
     if (errorCode !== 'commander.unknownOption' || this.#unknownOption === undefined) return undefined;
     const flags = this.options.flatMap(({ long, hidden, negate }) => (hidden || negate ? [] : (long ?? [])));
-    return findNameWithAllWords(this.#unknownOption.replace(/=.*/s, ''), flags);
+    const given = this.#unknownOption.replace(/=.*/s, '');
+    // In a command without a schedule, `--after` is a cursor.
+    if (isAfterSynonym(given) && flags.includes('--after') && flags.includes('--schedule')) return '--after';
+    return findNameWithAllWords(given, flags);
   }
 }
 

@@ -146,7 +146,10 @@ test('a restricted token can neither see nor take a key that others wait for', a
   for (const [key, remedy] of [
     ['key:secret', 'write "secret", without "key:"'],
     ['key:absent', 'write "absent", without "key:"'],
-    [secret.id, 'write the key of the task, not its ID. If it has no key, give it one'],
+    [
+      secret.id,
+      `write the key of the task, not its ID. "xcron task show NAME" shows a task's key, and "xcron task update ID --key KEY" sets one`,
+    ],
   ]) {
     const [{ error }] = await team.putAll([{ ...own, key: 'mine', after: [key] }]);
     assert.equal(error.errors[0].message, `no scheduled or paused task has the key "${key}": ${remedy}`);

@@ -114,7 +114,7 @@ const MESSAGES: readonly (readonly [string, string])[] = [
   ],
   ...['@after dump', '@AFTER:dump'].map((text): [string, string] => [
     text,
-    '@after is not a schedule. To run a task after another, omit its schedule, and write after: [KEY], or --after KEY on the command line.',
+    '@after is not a schedule. To run a task after another, omit its schedule, and write after: [KEY] in YAML, after = ["KEY"] in TOML, or --after KEY on the command line.',
   ]),
   [
     '0 9 ? * MON 2027-2028',

@@ -35,7 +35,8 @@ for (const [text, intended] of [
   });
 
 test('the warning for a star before a step names both units', () => {
-  assert.match(String(listWarnings('* * */2 * * *')), /every second of the hours/);
+  assert.match(String(listWarnings('* * */2 * * *')), /in every second of the hours/);
+  assert.match(String(listWarnings('15 4 * */3 *')), /runs on every day of the months/);
   assert.match(String(listWarnings('* */6 * * *')), /every minute of the hours that "\*\/6" selects/);
   assert.match(String(listWarnings('* */15 * * * *')), /every second of the minutes that "\*\/15" selects/);
 });

@@ -67,7 +67,9 @@ export function createBackupBucket(options: BucketOptions): BackupDestination {
         for (const { Key = '' } of page.Contents ?? []) names.push(Key.slice(keyOf('').length));
         // A partial listing can lack the newest backups: https://github.com/minio/minio-go/pull/1704
         if (page.IsTruncated && !page.NextContinuationToken && !mayBePartial)
-          throw new Error('the S3 server truncated the listing without a continuation token');
+          throw new Error(
+            "the S3 server truncated the listing without a continuation token: to restore, give the backup's full URL",
+          );
         if (!page.NextContinuationToken) return names;
         query.ContinuationToken = page.NextContinuationToken;
       }

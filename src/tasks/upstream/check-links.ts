@@ -58,9 +58,10 @@ export function checkLinks(
 function suggestRemedy(key: string): string {
   const [, bareKey] = /^key:\s*(.+)$/.exec(key) ?? [];
   if (bareKey !== undefined) return `write ${JSON.stringify(bareKey)}, without "key:"`;
+  const commands = `"xcron task show NAME" shows a task's key, and "xcron task update ID --key KEY" sets one`;
   return /^\d{15,19}$/.test(key)
-    ? 'write the key of the task, not its ID. If it has no key, give it one'
-    : 'create it first';
+    ? `write the key of the task, not its ID. ${commands}`
+    : `"after" takes one key per item, not a name or an ID. ${commands}. If the task does not exist, create it first`;
 }
 
 /** Follows an inherited schedule to its source, which may have changed before the copies have. */

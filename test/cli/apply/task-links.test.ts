@@ -109,7 +109,13 @@ test('another form of after is refused with the right one', async (t) => {
   await apply([DUMP]);
   const { id } = await readTask('dump');
   for (const [fields, message] of [
-    [{ after: 'dump' }, /after: must be an array or null; write after: \[dump\], which is \["dump"\] in JSON and TOML/],
+    [
+      { after: 'dump' },
+      /after: must be an array or null; write after: \[dump\] in YAML, after = \["dump"\] in TOML, or "after": \["dump"\] in JSON/,
+    ],
+    [{ after: 'key:dump' }, /write after: \[dump\] in YAML/],
+    [{ needs: ['key: dump', 'key:load', 'dump'] }, /write after: \[dump, load\] in YAML/],
+    [{ after: 'null, db:' }, /write after: \["null", "db:"\] in YAML/],
     [{ after: 'dump, db-2' }, /write after: \[dump, db-2\]/],
     [{ depends_on: ['dump'] }, /depends_on: is not a known field; write after: \[dump\]/],
     [{ dependsOn: 'dump' }, /dependsOn: is not a known field; write after: \[dump\]/],
@@ -120,7 +126,8 @@ test('another form of after is refused with the right one', async (t) => {
     [{ after: [id] }, /write the key of the task, not its ID/],
     [{ after: [Number(id)] }, /after.0: must be a string: the key of a task \(not its ID\)/],
     [{ after: [' dump'] }, /after.0: must be the key of a task .* without spaces at the beginning or end/],
-    [{ after: ['2027'] }, /"2027": create it first/],
+    [{ after: ['2027'] }, /"2027": .*create it first/],
+    [{ after: ['dump+two'] }, /one key per item, not a name or an ID.*"xcron task show NAME".*--key KEY/],
   ] as const) {
     const { code, err } = await apply([DUMP, task('upload', fields)]);
     assert.match(err, message);
@@ -136,6 +143,19 @@ test('--after trims a key, and accepts one that only looks like a reference', as
   assert.match((await create('key:dump')).err, /write "dump", without "key:"/);
   await create(` dump,key:load,${id}`);
   assert.deepEqual((await readTask('b')).after, ['dump', 'key:load', id]);
+});
+
+test('a synonym of --after gets a suggestion, unless --after is a cursor', async (t) => {
+  const { run } = await startNode(t);
+  for (const flag of ['--depends-on', '--needs', '--dependsOn=dump'])
+    assert.match((await run('task', 'create', '--url', DUMP.callback.url, flag, 'dump')).err, /Did you mean --after\?/);
+  assert.doesNotMatch((await run('events', '--needs', 'dump')).err, /--after/);
+});
+
+test('the warning for a late upstream task says whose run is matched', async (t) => {
+  const { apply } = await startNode(t);
+  const { err } = await apply([task('dump', { schedule: '5 2 * * *' }), { ...UPLOAD, schedule: '0 2 * * *' }]);
+  assert.match(err, /"dump" is due 5m after this task, so each run matches the previous run of "dump":/);
 });
 
 test('a dry run shows an omitted schedule as inherited', async (t) => {

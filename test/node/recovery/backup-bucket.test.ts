@@ -193,7 +193,10 @@ for (const [title, page, token] of [
     server.intercept = () => (++requests === page ? [200, truncated] : undefined);
     const flags = ['--data-dir', join(createTemporaryDirectory(t), 'data'), '--backup-s3-endpoint', server.url];
     const { out, err } = await runCliInProcess(['store', 'restore', 's3://backups/p', ...flags], CREDENTIALS);
-    assert.match(err, /nothing was changed: .*truncated the listing without a continuation token/);
+    assert.match(
+      err,
+      /nothing was changed: .*truncated the listing without a continuation token.*the backup's full URL/,
+    );
     assert.doesNotMatch(out, /Restoring/);
   });
 

@@ -1,8 +1,9 @@
 import compilerOf from '@fastify/ajv-compiler';
 import type { FastifySchemaCompiler } from 'fastify';
+import { isAfterSynonym } from '../../../tasks/upstream/after-synonyms.ts';
 import { VALIDATION_ERRORS_MAX } from '../limits.ts';
 import type { FieldError } from '../responses/api-error.ts';
-import { AFTER_SYNONYMS, formatAfterHint } from './after-hint.ts';
+import { formatAfterHint } from './after-hint.ts';
 
 /** An error that Ajv reports for a value that does not match its schema. */
 export interface SchemaViolation {
@@ -81,7 +82,7 @@ function unknownFieldError(path: string, name: string, known: readonly string[],
   const suggestion = known.find((one) => normalizeName(one) === normalizeName(name));
   let hint = suggestion === undefined ? '' : `; write ${suggestion}`;
   // In a query, `after` is a cursor.
-  if (known.includes('after') && known.includes('schedule') && AFTER_SYNONYMS.includes(normalizeName(name)))
+  if (known.includes('after') && known.includes('schedule') && isAfterSynonym(name))
     hint = formatAfterHint(Reflect.get(Object(parent), name));
   return { path: `${path}/${truncateName(escapeJsonPointer(name))}`, message: `is not a known field${hint}` };
 }
