@@ -30,6 +30,8 @@ export type ExecutionLifecycleEvent =
   /** The task is at-most-once, and it is unknown whether the target received the request. */
   | { type: 'DOUBT' }
   | { type: 'CANCEL' }
+  /** The repair of a chain has requested the due time of this dead letter again. */
+  | { type: 'REPAIR' }
   /** A user retries a run manually: a permanently failed run, or a waiting one, which then no longer waits. */
   | { type: 'REVIVE' };
 
@@ -83,7 +85,7 @@ export const executionMachine = createMachine({
     failed: {
       description:
         'No attempts are left, or the response is not retryable. The run is a dead letter unless a user retries it.',
-      on: { REVIVE: 'waiting' },
+      on: { REVIVE: 'waiting', REPAIR: 'cancelled' },
     },
     skipped: {
       description:
@@ -91,7 +93,8 @@ export const executionMachine = createMachine({
       type: 'final',
     },
     cancelled: {
-      description: 'The task was cancelled, paused or rescheduled before the run finished.',
+      description:
+        'The task was cancelled, paused or rescheduled before the run finished, or a repair replaced the run.',
       type: 'final',
     },
     unknown: {

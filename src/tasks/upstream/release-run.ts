@@ -9,6 +9,7 @@ import { type ClaimContext, findOldestSendableMs } from '../runs/claim.ts';
 import type { Task } from '../task.ts';
 import type { CheckedRun } from './check-run.ts';
 import { type Effect, skipWaitingRun } from './skip-runs.ts';
+import { effectiveOverlap } from './upstream.ts';
 
 export type OverlapVerdict =
   | { readonly kind: 'wait' | 'skip' }
@@ -30,12 +31,12 @@ export function applyOverlap(
   context: ClaimContext,
 ): OverlapVerdict {
   const { taskId, definition } = task;
-  const { overlap, misfire } = definition;
+  const overlap = effectiveOverlap(task);
   const superseded = listSuperseded(task, checked.run, others.unclaimed, context);
   const started = listStartedOpenRuns(task).filter((open) => !superseded.some(({ run }) => run === open));
   if (overlap === 'allow') {
     const isRepeated = others.later.some(({ upstream }) => hasSameRuns(upstream, checked.upstream));
-    if (isRepeated && misfire !== 'all') return { kind: 'skip' };
+    if (isRepeated && definition.misfire !== 'all') return { kind: 'skip' };
   } else if (others.later.length > 0 || (overlap === 'skip' && started.length > 0)) return { kind: 'skip' };
   else if (overlap === 'queue' && (started.length > 0 || isBackfillsTurn(task))) return { kind: 'wait' };
 

@@ -11,6 +11,7 @@ type TaskErrorCode =
       | 'namespace_refused'
       | 'schedule_exhausted'
       | `run_${string}`
+      | `chain_${string}`
       | 'limit_unknown'
       | 'quota_exceeded'
     >
@@ -150,6 +151,20 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     meaning:
       'The task is completed or cancelled, so it can no longer be changed, or the run to cancel has already ended.',
     remedy: 'Create a new task if this one has finished. A run that has ended needs no action.',
+  },
+  chain_busy: {
+    number: 1007,
+    status: 409,
+    title: 'The chain has unfinished runs',
+    meaning: 'A step has a run that waits for its upstream tasks, or that belongs to an earlier trial or repair.',
+    remedy: 'Let the chain finish. If it is blocked, repair it, or stop the waiting run.',
+  },
+  chain_blocked: {
+    number: 1007,
+    status: 409,
+    title: 'The first step of the chain cannot start',
+    meaning: 'The task runs after another one, whose latest run has not succeeded.',
+    remedy: 'Run the chain from that upstream task.',
   },
   task_busy: {
     number: 1007,

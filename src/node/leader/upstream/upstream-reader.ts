@@ -51,11 +51,14 @@ export class UpstreamReader {
       const runs = await this.#readRuns(task, spans, waiting);
       const numbers = new Set(runs.map(({ run }) => run));
       if (!task.openRuns.every((run) => numbers.has(run))) return null;
-      const { job } = destinationOf(task.definition);
-      const isHeld = job !== null && isJobPaused(this.#projection.entities.meta(), job.app, job.name);
-      factsByKey.set(key, { task, runs, spans, isPaused: task.state === 'paused' || isHeld });
+      factsByKey.set(key, { task, runs, spans, isPaused: task.state === 'paused' || this.isJobPaused(task) });
     }
     return factsByKey;
+  }
+
+  isJobPaused({ definition }: TaskSummary): boolean {
+    const { job } = destinationOf(definition);
+    return job !== null && isJobPaused(this.#projection.entities.meta(), job.app, job.name);
   }
 
   /** Reads the newest and the open runs, and the older ones that the waiting runs have matched before. */
