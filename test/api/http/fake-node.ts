@@ -245,6 +245,7 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
       calendarUsage: { listUsed: async () => [{ name: 'mail/office', lastDayMs: Date.UTC(2099, 11, 24) }] },
       traces: { read: async () => null },
       actors: { read: async () => ({ status: 'unreachable' }) },
+      level: () => ENTRY_VERSION,
       isLeader: () => true,
     },
   });

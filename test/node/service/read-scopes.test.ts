@@ -93,6 +93,9 @@ function aimAt(namespace, taskId) {
     tasks: list,
     taskSummaries: list,
     dependentTasks: { filter: { namespace, upstream: 'running' }, limit: 10 },
+    chain: { task: summaries.get(taskId), includesUpstream: true, limit: 10 },
+    trialForecast: { taskIds: [taskId] },
+    backfillForecast: { backfills: [{ taskId, spans: [] }] },
     wholeTasks: { filter: {}, tasks: [summaries.get(taskId)] },
     occurrences: { taskId },
     failingTasks: list,
@@ -121,7 +124,17 @@ function aimAt(namespace, taskId) {
 }
 
 /** These only add to tasks and runs that the caller has read, or return no task data. */
-const SHARED = ['taskViews', 'summaryViews', 'requestRecord', 'barrier', 'queueStatus', 'withProgress', 'actors'];
+const SHARED = [
+  'taskViews',
+  'summaryViews',
+  'requestRecord',
+  'isIdempotencyKeyUsed',
+  'featureLevel',
+  'barrier',
+  'queueStatus',
+  'withProgress',
+  'actors',
+];
 /** These have nothing of a tenant's own. */
 const WITHOUT_OWN_DATA = ['namespaces', 'history'];
 /** Tags do not restrict the settings of a namespace. */

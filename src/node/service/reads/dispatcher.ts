@@ -4,6 +4,7 @@ import type { LeadershipTracker } from '../../replication/leadership.ts';
 import { READ_DEADLINE_MS } from '../../replication/limits.ts';
 import type { Replica } from '../../replication/replica.ts';
 import type { ReadOutcome, UnavailableReason } from '../../rpc/outcomes.ts';
+import { chain } from './chain-reads.ts';
 import {
   type CallerScope,
   defineRead,
@@ -17,6 +18,7 @@ import { jobOutcomes } from './job-outcomes.ts';
 import { JOB_READS } from './job-reads.ts';
 import { JOB_VIEW_READS } from './job-views.ts';
 import { RESOURCE_READS } from './resource-stats.ts';
+import { RUN_FORECAST_READS } from './run-forecasts.ts';
 import { RUN_READS } from './run-reads.ts';
 import { TASK_READS } from './task-reads.ts';
 import { STARTING_READ, VIEWS } from './views.ts';
@@ -27,7 +29,10 @@ export const READS = {
   ...JOB_READS,
   ...JOB_VIEW_READS,
   ...RESOURCE_READS,
+  ...RUN_FORECAST_READS,
   jobOutcomes,
+  chain,
+  featureLevel: defineRead({ query: async (_: undefined, { level }: ReadContext) => level(), scope: 'shared' }),
   /** Reads nothing. Later stale reads and views on this node are at least as recent. */
   barrier: defineRead({ query: async (_: undefined) => null, scope: 'shared' }),
 };

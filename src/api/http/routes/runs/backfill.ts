@@ -1,0 +1,306 @@
+import { type Static, Type } from 'typebox';
+import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import type { SchedulerNode } from '../../../../node/api.ts';
+import type { Reader } from '../../../../node/service/reads/dispatcher.ts';
+import type { TaskOccurrences } from '../../../../node/service/reads/occurrences.ts';
+import { findZone, UTC_ZONE } from '../../../../schedule/zones/time-zone.ts';
+import type { BackfillTask } from '../../../../tasks/decide/command.ts';
+import { checkConditions } from '../../../../tasks/decide/conditions.ts';
+import { getScheduleTimeZone } from '../../../../tasks/decide/decide.ts';
+import type { BackfillScan } from '../../../../tasks/occurrences/backfill.ts';
+import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import { closedObject, countSchema, timestampOrNull } from '../../../admin/schema-builders.ts';
+import { BACKFILL_DUE_TIMES_MAX } from '../../limits.ts';
+import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/preconditions.ts';
+import { endOf, startOf } from '../../requests/report-period.ts';
+import { findTask, findTaskSummary } from '../../requests/task-lookup.ts';
+import { emptyBodySchema } from '../../requests/task-schema.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX } from '../../requests/time-bound.ts';
+import { retryOnConflict, toConflictOrError } from '../../requests/write-conflicts.ts';
+import { type ApiError, apiError, fieldError, refusalToApiError } from '../../responses/api-error.ts';
+import { jsonResponse } from '../../responses/checked-json.ts';
+import { taskSchema } from '../../responses/schemas.ts';
+import { toTimestamp } from '../../responses/task-json.ts';
+import { type ApiContext, type ApiRequest, defineRoute } from '../../route.ts';
+import { buildTaskResponse } from '../tasks/tasks.ts';
+import {
+  type BackfillRange,
+  describeBlockedTimes,
+  readOccurrences,
+  type ScannedTask,
+  scanTask,
+  toBackfillCommand,
+} from './backfill-scan.ts';
+import { buildRepairCommands, planRepair } from './chain/repair.ts';
+import { leftOutSchema, stepIdentityProperties, toLeftOutJson } from './chain/selection.ts';
+
+/**
+ * A backfill runs past due times. Each request scans a limited number of them and returns the position to continue
+ * from.
+ */
+
+const backfillBody = closedObject({
+  from: Type.String({
+    maxLength: TIME_BOUND_CHARS_MAX,
+    examples: ['7d'],
+    description:
+      "The beginning of the range: a timestamp, a duration before now such as `7d`, or a date in the task's time zone.",
+  }),
+  to: Type.Optional(
+    Type.String({
+      maxLength: TIME_BOUND_CHARS_MAX,
+      examples: ['1d'],
+      description:
+        'The end of the range, in the same formats. A date is included, and a timestamp is not. Defaults to now. Future due times are ignored.',
+    }),
+  ),
+  again: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also run due times that have run already. A repeated request then runs them again. Required for a range before a change of the schedule.',
+    }),
+  ),
+  failed: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also run due times whose runs have failed. Their target may have done the work. A repeated request runs those that have failed again.',
+    }),
+  ),
+  limit: Type.Optional(
+    Type.Integer({
+      minimum: 1,
+      maximum: BACKFILL_DUE_TIMES_MAX,
+      description: `The maximum number of due times to scan in this request; the default is ${BACKFILL_DUE_TIMES_MAX}.`,
+    }),
+  ),
+  chain: Type.Optional(
+    Type.Boolean({
+      description:
+        'Also backfill every task that runs after this one, each after its upstream tasks. `limit` then counts all of them.',
+    }),
+  ),
+  dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
+});
+
+const backfillResponseSchema = closedObject({
+  matched: countSchema('Number of due times that have not run yet.'),
+  done: countSchema('Number of runs that were requested; 0 with `dry_run`.'),
+  ran_already: countSchema('Number of due times that are skipped because they have already run.'),
+  failed: Type.Optional(
+    countSchema('How many of `ran_already` have failed. The option `failed` runs them. Absent if there are none.'),
+  ),
+  unknown: Type.Optional(
+    countSchema(
+      'Number of due times that are skipped because no record shows whether they have run. `again` runs them. Absent if there are none.',
+    ),
+  ),
+  first: timestampOrNull('The first due time to run.'),
+  last: timestampOrNull('The last due time to run.'),
+  next_from: timestampOrNull('Send it as `from` to continue. Null if the entire range was covered.'),
+  steps: Type.Optional(
+    Type.Array(
+      closedObject({
+        ...stepIdentityProperties,
+        matched: countSchema('Its due times.'),
+      }),
+      {
+        description: 'With `chain`: the steps that have due times to run, upstream tasks first.',
+      },
+    ),
+  ),
+  left_out: Type.Optional(
+    Type.Array(leftOutSchema, { description: 'With `chain`: the steps that are paused or cannot start.' }),
+  ),
+  warnings: Type.Optional(
+    Type.Array(Type.String(), {
+      description: 'Names the due times whose upstream run has not succeeded, and the steps that `chain` leaves out.',
+    }),
+  ),
+});
+
+const backfillTask = defineRoute({
+  id: 'backfillTask',
+  method: 'POST',
+  path: '/v1/tasks/{task_id}/backfill',
+  summary: 'Backfill a time range in the past, skipping due times that have already run',
+  body: backfillBody,
+  headers: [IF_MATCH_HEADER],
+  success: { status: 200, description: 'The number of runs, and where to continue.', schema: backfillResponseSchema },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'key_taken',
+    'task_paused',
+    'task_busy',
+    'quota_exceeded',
+    'feature_level_too_low',
+    'version_mismatch',
+    'if_match_refused',
+    'update_contended',
+    'outcome_unknown',
+  ],
+  async handle(request, context) {
+    const { node, clock } = context;
+    const { json } = request;
+    if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
+    const body = json.value as Static<typeof backfillBody>;
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
+    const nowMs = clock.nowMs();
+    return retryOnConflict(async () => {
+      const occurrences = await findOccurrences(request, node);
+      if ('failed' in occurrences) return occurrences;
+      const mismatch = checkConditions(conditions.value, occurrences.task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
+      const range = parseBackfillRange(body, occurrences.task, nowMs);
+      if (!range.ok) return range.error;
+      const options = { range: range.value, version: conditions.value, isDryRun: body.dry_run === true };
+      return body.chain === true
+        ? backfillChain(occurrences.task, options, context)
+        : backfillOneTask(occurrences, options, context);
+    });
+  },
+});
+
+interface BackfillOptions extends Pick<BackfillTask, 'version'> {
+  readonly range: BackfillRange;
+  readonly isDryRun: boolean;
+}
+
+/** A conflict means that a concurrent request has changed a task, or backfilled part of the range. */
+type BackfillResult = ReturnType<typeof backfillResponse> | ApiError | 'conflict';
+
+async function backfillOneTask(
+  occurrences: TaskOccurrences,
+  { range, version, isDryRun }: BackfillOptions,
+  { node, requestContext }: ApiContext,
+): Promise<BackfillResult> {
+  const scan = await scanTask(occurrences, range, node);
+  if ('failed' in scan) return scan;
+  const { found } = scan;
+  if (found.crossesChangeAtMs !== undefined) return createChangedScheduleError(found.crossesChangeAtMs);
+  const warnings = await findUpstreamWarnings(scan, node);
+  const details = warnings.length === 0 ? {} : { warnings: [...warnings] };
+  if (isDryRun || found.count === 0) return backfillResponse(found, 0, details);
+  const outcome = await node.submit({ ...toBackfillCommand(scan), version }, requestContext);
+  return outcome.outcome === 'committed' ? backfillResponse(found, found.count, details) : toConflictOrError(outcome);
+}
+
+/** Without `chain`, a backfill also requests the runs that cannot start. */
+async function findUpstreamWarnings({ task, found }: ScannedTask, node: Reader): Promise<readonly string[]> {
+  if (task.definition.after === undefined) return [];
+  const backfills = [{ taskId: task.taskId, spans: found.spans }];
+  const read = await node.read('backfillForecast', { backfills }, { consistency: 'stale' });
+  const forecast = read.ok ? read.value.get(task.taskId) : undefined;
+  return forecast === undefined ? [] : describeBlockedTimes(task, forecast, 'will be cancelled');
+}
+
+async function backfillChain(
+  first: TaskSummary,
+  { range, version, isDryRun }: BackfillOptions,
+  { node, requestContext }: ApiContext,
+): Promise<BackfillResult> {
+  const plan = await planRepair(first, range, node);
+  if ('failed' in plan) return plan;
+  const { total, steps, leftOut, warnings } = plan;
+  const details = {
+    steps: steps.map(({ task, found }) => ({
+      id: task.taskId,
+      key: task.definition.key ?? null,
+      matched: found.count,
+    })),
+    left_out: leftOut.map(toLeftOutJson),
+    warnings: [...warnings],
+  };
+  const commands = isDryRun ? [] : await buildRepairCommands(plan, node);
+  if ('failed' in commands) return commands;
+  const [command, ...chain] = commands.map((one) => (one.taskId === first.taskId ? { ...one, version } : one));
+  if (command === undefined) return backfillResponse(total, 0, details);
+  const outcome = await node.submit({ ...command, chain }, requestContext);
+  return outcome.outcome === 'committed' ? backfillResponse(total, total.count, details) : toConflictOrError(outcome);
+}
+
+async function findOccurrences(request: ApiRequest, node: SchedulerNode): Promise<TaskOccurrences | ApiError> {
+  const task = await findTaskSummary(request, node);
+  return 'failed' in task ? task : readOccurrences(task, node);
+}
+
+const createChangedScheduleError = (changedAtMs: number): ApiError =>
+  fieldError(
+    'validation_failed',
+    '/from',
+    `is before the schedule changed at ${toTimestamp(changedAtMs)}, and the old schedule may have done this work at other times: start after the change, or set "again" (--again) to run every due time in the range`,
+  );
+
+function parseBackfillRange(
+  { from, to, again = false, failed = false, limit = BACKFILL_DUE_TIMES_MAX }: Static<typeof backfillBody>,
+  task: TaskSummary,
+  nowMs: number,
+): Result<BackfillRange, ApiError> {
+  const start = parseTimeBound(from, nowMs);
+  if (start === null) return refused(fieldError('validation_failed', '/from', INVALID_TIME_BOUND_MESSAGE));
+  const end = to === undefined ? undefined : parseTimeBound(to, nowMs);
+  if (end === null) return refused(fieldError('validation_failed', '/to', INVALID_TIME_BOUND_MESSAGE));
+  const zone = findZone(getScheduleTimeZone(task.definition.schedule) ?? 'UTC') ?? UTC_ZONE;
+  const fromMs = startOf(start, zone);
+  const toMs = end === undefined ? nowMs : endOf(end, zone);
+  if (toMs <= fromMs) return refused(fieldError('validation_failed', '/to', 'must be later than from'));
+  return ok({ fromMs, toMs, again, failed, limit });
+}
+
+const backfillResponse = (
+  { spans, count, ranAlready, failed, unknown, nextFromMs }: BackfillScan,
+  done: number,
+  details: Pick<Static<typeof backfillResponseSchema>, 'steps' | 'left_out' | 'warnings'>,
+) => ({
+  needsRecord: done > 0,
+  ...jsonResponse(backfillResponseSchema, {
+    matched: count,
+    done,
+    ran_already: ranAlready,
+    failed: failed === 0 ? undefined : failed,
+    unknown: unknown === 0 ? undefined : unknown,
+    first: toTimestamp(spans[0]?.fromMs ?? null),
+    last: toTimestamp(spans.at(-1)?.throughMs ?? null),
+    next_from: toTimestamp(nextFromMs),
+    ...details,
+  }),
+});
+
+const stopBackfill = defineRoute({
+  id: 'stopBackfill',
+  method: 'DELETE',
+  path: '/v1/tasks/{task_id}/backfill',
+  summary: 'Stop the backfills of a task; runs that have already started continue',
+  body: emptyBodySchema,
+  bodyOptional: true,
+  headers: [IF_MATCH_HEADER],
+  success: { status: 200, description: 'The task as it is now.', schema: taskSchema },
+  errors: [
+    'task_not_found',
+    'task_finished',
+    'version_mismatch',
+    'if_match_refused',
+    'update_contended',
+    'outcome_unknown',
+  ],
+  async handle(request, { node, requestContext }) {
+    const conditions = parsePreconditions(request.headers);
+    if (!conditions.ok) return conditions.error;
+    return retryOnConflict(async () => {
+      const task = await findTask(request, node);
+      if ('failed' in task) return task;
+      const mismatch = checkConditions(conditions.value, task);
+      if (mismatch !== null) return refusalToApiError(mismatch);
+      if (task.backfills === undefined) return buildTaskResponse(node, task);
+      const outcome = await node.submit(
+        { type: 'StopBackfill', taskId: task.taskId, version: conditions.value },
+        requestContext,
+      );
+      if (outcome.outcome === 'committed') return buildTaskResponse(node, outcome.task);
+      return toConflictOrError(outcome);
+    });
+  },
+});
+
+export const backfillRoutes = [backfillTask, stopBackfill];

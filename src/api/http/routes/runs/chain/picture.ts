@@ -1,0 +1,188 @@
+import { type Static, Type } from 'typebox';
+import type { SchedulerNode } from '../../../../../node/api.ts';
+import type { Reader } from '../../../../../node/service/reads/dispatcher.ts';
+import type { Execution } from '../../../../../tasks/execution.ts';
+import { nextPollAtMs } from '../../../../../tasks/occurrences/due-times.ts';
+import type { TaskSummary } from '../../../../../tasks/task-summary.ts';
+import { type ChainStep, describePause, type StepSelection } from '../../../../../tasks/upstream/chain-steps.ts';
+import {
+  type ChainTime,
+  findStepStatus,
+  listChainTimes,
+  type StepStatus,
+  type StepWithRuns,
+  toScheduledTime,
+} from '../../../../../tasks/upstream/chain-times.ts';
+import { awaitsUpstream } from '../../../../../tasks/upstream/upstream.ts';
+import {
+  closedObject,
+  countSchema,
+  nullable,
+  nullableObject,
+  timestampOrNull,
+  timestampSchema,
+} from '../../../../admin/schema-builders.ts';
+import { CHAIN_RUNS_MAX, CHAIN_STEPS_MAX } from '../../../limits.ts';
+import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../../requests/task-draft.ts';
+import { findTaskSummary } from '../../../requests/task-lookup.ts';
+import { enumSchema, instantSchema } from '../../../requests/task-schema.ts';
+import { type ApiError, fieldError, unavailableError } from '../../../responses/api-error.ts';
+import { jsonResponse } from '../../../responses/checked-json.ts';
+import { executionSchema } from '../../../responses/schemas.ts';
+import { toExecutionJson, toTimestamp } from '../../../responses/task-json.ts';
+import { defineRoute } from '../../../route.ts';
+import { describeLeftOut, leftOutSchema, STALE, stepIdentityProperties, toLeftOutJson } from './selection.ts';
+import { previewTrial } from './trial.ts';
+
+/** The route that shows a chain: its steps, with the run of each for one time. */
+
+const timeSchema = closedObject({
+  at: timestampSchema('A nominal time of the first step, or the time of a manual run of the chain.'),
+  due_at: timestampSchema('When it was due, after jitter and calendars. A backfill selects it by this time.'),
+  manual: Type.Boolean({ description: 'True for a manual run of the chain.' }),
+});
+
+const runSchema = closedObject({
+  run: executionSchema.properties.run,
+  state: executionSchema.properties.state,
+  repaired: executionSchema.properties.repaired,
+  ended_at: executionSchema.properties.ended_at,
+  awaits_upstream: Type.Boolean({ description: 'True until its upstream tasks have released it.' }),
+});
+
+const stepSchema = closedObject({
+  ...stepIdentityProperties,
+  name: nullable('string', 'Its name.'),
+  after: Type.Array(Type.String(), { description: 'The keys of its upstream tasks, also those outside the chain.' }),
+  depth: countSchema('The length of the longest path from the first step.'),
+  paused: Type.Boolean({
+    description: 'True if the task, its job type or its app is paused. A request with `chain` leaves it out.',
+  }),
+  due_at: timestampOrNull('Set if the step has yet to become due for this time, or a repair has yet to reach it.'),
+  run: nullableObject(runSchema, `Its newest run for this time, among its last ${CHAIN_RUNS_MAX} runs.`),
+});
+
+const chainSchema = closedObject({
+  time: nullableObject(timeSchema, 'The time that is shown. Null if the chain has no runs.'),
+  times: Type.Array(timeSchema, { description: 'The recent times, newest first.' }),
+  steps: Type.Array(stepSchema, { description: 'Upstream tasks come first. The requested task is always included.' }),
+  truncated: Type.Boolean({ description: `True if the chain has more than ${CHAIN_STEPS_MAX} steps.` }),
+  left_out: Type.Optional(Type.Array(leftOutSchema, { description: 'With `trial`: the steps that would not start.' })),
+  warnings: Type.Optional(Type.Array(Type.String(), { description: 'With `trial`: the same steps, as text.' })),
+});
+
+type ChainJson = Static<typeof chainSchema>;
+
+export const readChainRoute = defineRoute({
+  id: 'readChain',
+  method: 'GET',
+  path: '/v1/tasks/{task_id}/chain',
+  summary: 'Show the chain that a task belongs to, with the run of each step for one time',
+  query: closedObject({
+    at: Type.Optional(instantSchema('One of `times`. The default is the newest.')),
+    trial: Type.Optional(
+      enumSchema(
+        ['true', 'false'],
+        '`true` lists only the steps that a manual run with `chain` would start, or returns its refusal.',
+      ),
+    ),
+  }),
+  success: { status: 200, description: 'The steps and their runs.', schema: chainSchema },
+  errors: ['task_not_found', 'task_finished', 'task_paused', 'chain_busy', 'chain_blocked', 'feature_level_too_low'],
+  async handle(request, context) {
+    const { at, trial } = request.query as { readonly at?: string; readonly trial?: string };
+    const atMs = at === undefined ? undefined : parseRfc3339(at);
+    if (atMs === null) return fieldError('validation_failed', '/at', INVALID_INSTANT_MESSAGE);
+    const task = await findTaskSummary(request, context.node);
+    if ('failed' in task) return task;
+    if (trial === 'true') {
+      const selection = await previewTrial(task, context);
+      return 'failed' in selection ? selection : jsonResponse(chainSchema, toPreviewJson(selection));
+    }
+    const picture = await readPicture(task, atMs, context.node);
+    return 'failed' in picture ? picture : jsonResponse(chainSchema, picture);
+  },
+});
+
+async function readPicture(
+  task: TaskSummary,
+  atMs: number | undefined,
+  node: SchedulerNode,
+): Promise<ChainJson | ApiError> {
+  const { planner } = node;
+  const read = await node.read('chain', { task, includesUpstream: true, limit: CHAIN_STEPS_MAX }, STALE);
+  if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+  const { steps: chain, isTruncated } = read.value;
+  // The page of every recurring task polls this route (U9).
+  if (chain.length === 1 && task.definition.after === undefined) return listWithoutRuns(chain);
+  const steps = await addRuns(chain, node);
+  if ('failed' in steps) return steps;
+
+  const first = steps[0]?.task ?? task;
+  const times = listChainTimes(first, steps, planner);
+  const time =
+    atMs === undefined ? times[0] : (times.find((one) => one.atMs === atMs) ?? toScheduledTime(first, atMs, planner));
+  const findStatus = (step: StepWithRuns): StepStatus =>
+    time === undefined ? { run: null, dueAtMs: nextPollAtMs(step.task) } : findStepStatus(step, time, first, planner);
+  return {
+    time: time === undefined ? null : toTimeJson(time),
+    times: times.map(toTimeJson),
+    steps: steps.map((step) => toStepJson(step, findStatus(step))),
+    truncated: isTruncated,
+  };
+}
+
+async function addRuns(chain: readonly ChainStep[], node: Reader): Promise<readonly StepWithRuns[] | ApiError> {
+  const steps: StepWithRuns[] = [];
+  for (const step of chain) {
+    const read = await node.read('executions', { taskId: step.task.taskId, after: null, limit: CHAIN_RUNS_MAX }, STALE);
+    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+    steps.push({ ...step, runs: read.value ?? [] });
+  }
+  return steps;
+}
+
+const listWithoutRuns = (steps: readonly ChainStep[]): ChainJson => ({
+  time: null,
+  times: [],
+  steps: steps.map((step) => toStepJson(step, { run: null, dueAtMs: null })),
+  truncated: false,
+});
+
+const toPreviewJson = ({ steps, leftOut }: StepSelection): ChainJson => ({
+  ...listWithoutRuns(steps),
+  left_out: leftOut.map(toLeftOutJson),
+  warnings: [...describeLeftOut(leftOut)],
+});
+
+const toTimeJson = ({ atMs, dueAtMs, isTrial }: ChainTime): Static<typeof timeSchema> => ({
+  at: toTimestamp(atMs),
+  due_at: toTimestamp(dueAtMs),
+  manual: isTrial,
+});
+
+function toStepJson(step: ChainStep, { run, dueAtMs }: StepStatus): Static<typeof stepSchema> {
+  const { key = null, name = null, after = [] } = step.task.definition;
+  return {
+    id: step.task.taskId,
+    key,
+    name,
+    after: [...after],
+    depth: step.depth,
+    paused: describePause(step) !== null,
+    due_at: toTimestamp(dueAtMs),
+    run: run === null ? null : toRunJson(run),
+  };
+}
+
+/** A run that counts as failed is shown as failed, because its time still needs a repair. */
+function toRunJson(execution: Execution): Static<typeof runSchema> {
+  const { run, state, counts_as, repaired, ended_at } = toExecutionJson(execution);
+  return {
+    run,
+    state: counts_as === 'failed' ? counts_as : state,
+    ...(repaired && { repaired }),
+    ended_at,
+    awaits_upstream: awaitsUpstream(execution),
+  };
+}

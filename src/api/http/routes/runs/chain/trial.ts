@@ -1,0 +1,66 @@
+import type { Idempotency, RunTask } from '../../../../../tasks/decide/command.ts';
+import type { TaskSummary } from '../../../../../tasks/task-summary.ts';
+import { isRareStep, type StepSelection, selectSteps } from '../../../../../tasks/upstream/chain-steps.ts';
+import { checkTrialStep } from '../../../../../tasks/upstream/decide-chain.ts';
+import { findTaskByName } from '../../../requests/task-lookup.ts';
+import { type ApiError, apiError, refusalToApiError, unavailableError } from '../../../responses/api-error.ts';
+import type { ApiContext } from '../../../route.ts';
+import { describeLeftOut, readRequestedSteps, STALE } from './selection.ts';
+
+/** A trial is a manual run with `chain`. It stands for an ordinary night, so it leaves out the rare steps. */
+
+export interface TrialPlan {
+  readonly chain: readonly RunTask[];
+  readonly warnings: readonly string[];
+}
+
+/** The leader checks whether a step is busy, after it has replayed a repeated request. */
+export async function planTrial(
+  first: TaskSummary,
+  idempotency: Idempotency | null,
+  context: ApiContext,
+): Promise<TrialPlan | ApiError> {
+  const selection = await selectTrialSteps(first, context);
+  if (!('failed' in selection)) {
+    const later = selection.steps.slice(1);
+    const chain = later.map(({ task }): RunTask => ({ type: 'RunTask', taskId: task.taskId, version: null }));
+    return { chain, warnings: describeLeftOut(selection.leftOut) };
+  }
+  if (idempotency === null) return selection;
+  // The leader replays a known key, although the chain could not start again now.
+  const isKnown = await context.node.read('isIdempotencyKeyUsed', idempotency, STALE);
+  return isKnown.ok && isKnown.value ? { chain: [], warnings: [] } : selection;
+}
+
+/** Returns the steps that a trial would start, or the refusal that it would get. */
+export async function previewTrial(first: TaskSummary, context: ApiContext): Promise<StepSelection | ApiError> {
+  const selection = await selectTrialSteps(first, context);
+  if ('failed' in selection) return selection;
+  for (const step of selection.steps) {
+    const task = await findTaskByName(step.task.taskId, context.node, 'stale');
+    if ('failed' in task) return task;
+    const refusal = checkTrialStep(task);
+    if (refusal !== null) return refusalToApiError(refusal);
+  }
+  return selection;
+}
+
+async function selectTrialSteps(first: TaskSummary, { node, clock }: ApiContext): Promise<StepSelection | ApiError> {
+  const steps = await readRequestedSteps(first, node);
+  if ('failed' in steps) return steps;
+  const forecast = await node.read('trialForecast', { taskIds: steps.map(({ task }) => task.taskId) }, STALE);
+  if (!forecast.ok) return unavailableError(forecast.reason, forecast.retryAfterMs);
+  const blockingKeys = forecast.value;
+
+  const firstKey = blockingKeys.get(first.taskId) ?? null;
+  if (firstKey !== null) {
+    const detail = `the task runs after ${firstKey}, whose latest run has not succeeded: start the chain there`;
+    return apiError('chain_blocked', detail);
+  }
+  const nowMs = clock.nowMs();
+  return selectSteps(steps, (task) => {
+    if (isRareStep(task, first, nowMs, node.planner)) return 'is not due in most periods of the first task';
+    const key = blockingKeys.get(task.taskId) ?? null;
+    return key === null ? null : `needs ${key}, whose latest run has not succeeded`;
+  });
+}

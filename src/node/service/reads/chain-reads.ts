@@ -1,0 +1,75 @@
+import { isInScope, pickAccessScope } from '../../../tasks/access/access-scope.ts';
+import type { AccessScope } from '../../../tasks/decide/command.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
+import { type ChainStep, orderSteps } from '../../../tasks/upstream/chain-steps.ts';
+import { UpstreamReader } from '../../leader/upstream/upstream-reader.ts';
+import { defineRead, type ReadContext } from './definition.ts';
+import { namespaceField } from './scope-rules.ts';
+
+interface ChainParams extends AccessScope {
+  /** A task that the caller has read. It is always one of the steps. */
+  readonly task: TaskSummary;
+  /** Starts the chain at the task's earliest upstream task, instead of at the task. */
+  readonly includesUpstream: boolean;
+  readonly limit: number;
+}
+
+export interface Chain {
+  /** Upstream tasks come first. */
+  readonly steps: readonly ChainStep[];
+  readonly isTruncated: boolean;
+}
+
+/** The steps of a chain. The search stops at a task outside the caller's scope. */
+export const chain = defineRead({
+  query: readChain,
+  scope: (params, scope, query) => query({ ...params, ...pickAccessScope(scope) }),
+});
+
+async function readChain(params: ChainParams, context: ReadContext): Promise<Chain> {
+  const { task, includesUpstream, limit } = params;
+  if (!isInScope(task, params)) return { steps: [], isTruncated: false };
+  const reader = new UpstreamReader(context.projection, () => {});
+  const path = includesUpstream ? await readPathTo(task, params, reader) : [task];
+  // The loop also visits the tasks that it adds. The path comes first, so that truncation cannot remove it.
+  const found = new Map(path.map((one) => [one.taskId, one]));
+  for (const upstream of found.values()) {
+    if (found.size > limit) break;
+    for (const dependent of await readDependents(upstream, params, context)) found.set(dependent.taskId, dependent);
+  }
+  const tasks = [...found.values()].slice(0, limit).map((one) => ({ task: one, isJobPaused: reader.isJobPaused(one) }));
+  return { steps: orderSteps(tasks), isTruncated: found.size > limit };
+}
+
+/** Returns the tasks from an earliest upstream task down to `task`. At a join, it prefers the blocker, then the first key. */
+async function readPathTo(
+  task: TaskSummary,
+  params: ChainParams,
+  reader: UpstreamReader,
+): Promise<readonly TaskSummary[]> {
+  async function readUpstream(dependent: TaskSummary): Promise<TaskSummary | undefined> {
+    const { after = [] } = dependent.definition;
+    for (const key of [...after.filter((one) => one === dependent.blocked?.key), ...after]) {
+      const upstream = await reader.readTask(dependent, key);
+      if (upstream?.finishedAtMs === null && isInScope(upstream, params)) return upstream;
+    }
+    return undefined;
+  }
+  if (task.finishedAtMs !== null) return [task];
+  const path: TaskSummary[] = [];
+  let next: TaskSummary | undefined = task;
+  // One task beyond the limit would displace `task`.
+  for (; next !== undefined && path.length < params.limit; next = await readUpstream(next)) path.unshift(next);
+  return path;
+}
+
+/** It costs no statement in a cluster without links (U9). */
+async function readDependents(
+  { definition: { namespace, key }, finishedAtMs }: TaskSummary,
+  { within, limit }: ChainParams,
+  { projection, signal }: ReadContext,
+): Promise<readonly TaskSummary[]> {
+  if (key === undefined || finishedAtMs !== null || projection.entities.meta().hasLinks !== true) return [];
+  const scope = { ...namespaceField(namespace), excludesOtherNamespaces: true, ...(within && { within }) };
+  return projection.listTaskSummaries({ ...scope, upstream: key, excludesFinished: true }, null, limit, signal);
+}

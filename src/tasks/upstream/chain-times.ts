@@ -1,0 +1,75 @@
+/** Which times does a chain have, and which run of each step belongs to one of them? */
+
+import { type Execution, nominalMsOf } from '../execution.ts';
+import { overlaps } from '../occurrences/backfill.ts';
+import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
+import type { TaskSummary } from '../task-summary.ts';
+import type { ChainStep } from './chain-steps.ts';
+import { nextNominalMs } from './nominal-times.ts';
+import { isInherited, isTrialRun } from './upstream.ts';
+
+export interface StepWithRuns extends ChainStep {
+  /** Newest first. */
+  readonly runs: readonly Execution[];
+}
+
+export interface ChainTime {
+  /** A nominal time of the first step, or the time of a trial. */
+  readonly atMs: number;
+  /** The time after jitter and calendars, by which a backfill selects it. */
+  readonly dueAtMs: number;
+  readonly isTrial: boolean;
+}
+
+export interface StepStatus {
+  readonly run: Execution | null;
+  /** Set if the step has no run for the time, and will get one. */
+  readonly dueAtMs: number | null;
+}
+
+/** Returns the times of the steps' runs, newest first. */
+export function listChainTimes(
+  first: TaskSummary,
+  steps: readonly StepWithRuns[],
+  planner: SchedulePlanner,
+): readonly ChainTime[] {
+  const times = new Map<number, ChainTime>();
+  for (const { task, depth, runs } of steps) {
+    // The first step has no run for a time that it has missed, but a step with its schedule has.
+    const hasFirstSchedule = depth === 0 || (depth === 1 && isInherited(task.definition.schedule));
+    for (const run of runs) {
+      const atMs = nominalMsOf(run);
+      if (times.has(atMs)) continue;
+      if (isTrialRun(run)) times.set(atMs, { atMs, dueAtMs: atMs, isTrial: true });
+      else if (hasFirstSchedule && run.trigger !== 'manual') times.set(atMs, toScheduledTime(first, atMs, planner));
+    }
+  }
+  return [...times.values()].sort((one, other) => other.atMs - one.atMs);
+}
+
+export function toScheduledTime(first: TaskSummary, atMs: number, planner: SchedulePlanner): ChainTime {
+  const { schedule } = first.definition;
+  const dueAtMs = planner.firstFireFromNominalMs(schedule, atMs);
+  // After a change of the schedule, that due time can belong to another nominal time.
+  const isSameTime = dueAtMs !== null && planner.nominalMs(schedule, dueAtMs) === atMs;
+  return { atMs, dueAtMs: isSameTime ? dueAtMs : atMs, isTrial: false };
+}
+
+/** A scheduled time includes all that a step does until the next nominal time of the first step, except for trials. */
+export function findStepStatus(
+  { task, runs }: StepWithRuns,
+  { atMs, isTrial }: ChainTime,
+  first: TaskSummary,
+  planner: SchedulePlanner,
+): StepStatus {
+  if (isTrial) return { run: runs.find((one) => isTrialRun(one) && nominalMsOf(one) === atMs) ?? null, dueAtMs: null };
+  const endMs = nextNominalMs(first, atMs, planner);
+  const run = runs.find((one) => !isTrialRun(one) && atMs <= nominalMsOf(one) && nominalMsOf(one) < endMs);
+  if (run === undefined) {
+    const nextAtMs = nextPollAtMs(task);
+    return { run: null, dueAtMs: nextAtMs !== null && nextAtMs < endMs ? nextAtMs : null };
+  }
+  // A repair creates its runs one after the other, so it may not have reached this time yet.
+  const awaitsRepair = run.isRepaired === true && task.backfills?.some(overlaps(run.scheduledAtMs)) === true;
+  return awaitsRepair ? { run: null, dueAtMs: run.scheduledAtMs } : { run, dueAtMs: null };
+}

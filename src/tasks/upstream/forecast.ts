@@ -1,0 +1,118 @@
+/**
+ * Would a requested run start? The forecast builds the run that the request would create, and applies the leader's
+ * check to it. A response therefore promises no run that the leader would end at once.
+ */
+
+import { requestExecution } from '../evolve/evolve-execution.ts';
+import {
+  type Execution,
+  formatManualExecutionId,
+  formatScheduledExecutionId,
+  nominalMsOf,
+  type UpstreamRun,
+} from '../execution.ts';
+import type { LedgerSpan } from '../ledger/ledger.ts';
+import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import type { DueSpan, Task } from '../task.ts';
+import { checkRun, type FactsByKey } from './check-run.ts';
+import type { WaitingRun } from './match.ts';
+import { hasEndedBadly, type UpstreamFacts } from './upstream.ts';
+
+export interface ForecastFacts {
+  readonly factsByKey: FactsByKey;
+  /** The keys whose tasks count as successful, whatever their facts say. */
+  readonly assumedKeys: readonly string[];
+}
+
+export function planTrialRun(task: Task, nowMs: number): Execution {
+  const { taskId } = task;
+  const run = task.runCount + 1;
+  return requestExecution(task, { taskId, run, executionId: formatManualExecutionId(taskId, run) }, nowMs);
+}
+
+/** Returns a run for each due time of a span that starts on a due time. */
+export function planBackfillRuns(
+  task: Task,
+  { fromMs, throughMs }: DueSpan,
+  nowMs: number,
+  planner: SchedulePlanner,
+): readonly Execution[] {
+  const { taskId, runCount } = task;
+  const { schedule } = task.definition;
+  const runs: Execution[] = [];
+  let atMs: number | null = fromMs;
+  for (; atMs !== null && atMs <= throughMs; atMs = planner.nextFireMs(schedule, atMs)) {
+    const executionId = formatScheduledExecutionId(taskId, atMs);
+    const backfill = { scheduledAtMs: atMs, sinceMs: atMs, left: [] };
+    const run = requestExecution(task, { taskId, run: runCount + 1, executionId, backfill }, nowMs);
+    const shiftMs = atMs - planner.nominalMs(schedule, atMs);
+    runs.push(shiftMs === 0 ? run : { ...run, shiftMs });
+  }
+  return runs;
+}
+
+/** Returns the first upstream key because of which the leader would end the run (`decide-waits.ts`), or null. */
+export function findBlockingKey(
+  { task, run }: WaitingRun,
+  { factsByKey, assumedKeys }: ForecastFacts,
+  planner: SchedulePlanner,
+): string | null {
+  const assumed = assumedKeys.map((key): UpstreamRun => ({ key, state: 'succeeded' }));
+  // A repair in progress waits for a blocked upstream run. The forecast knows which of those will be released.
+  const { chainRun: _, ...withoutRepair } = task;
+  const waiting = { task: withoutRepair, run: { ...run, upstream: [...assumed, ...(run.upstream ?? [])] } };
+  const { upstream, missingKey } = checkRun(waiting, factsByKey, planner);
+  const endsRun = (one: UpstreamRun): boolean =>
+    hasEndedBadly(one) || one.key === missingKey || (run.trigger === 'manual' && one.isPaused === true);
+  return upstream.find(endsRun)?.key ?? null;
+}
+
+/** Returns the facts as they will be once the runs of each key have succeeded. */
+export function assumeSuccesses(
+  factsByKey: FactsByKey,
+  runsByKey: ReadonlyMap<string, readonly Execution[]>,
+): FactsByKey {
+  const toSuccess = (run: Execution): LedgerSpan => {
+    const nominalMs = nominalMsOf(run);
+    return { outcome: 'succeeded', fromMs: nominalMs, throughMs: nominalMs, count: 1 };
+  };
+  const addSuccesses = ([key, facts]: [string, UpstreamFacts]): [string, UpstreamFacts] => [
+    key,
+    { ...facts, spans: [...facts.spans, ...(runsByKey.get(key) ?? []).map(toSuccess)] },
+  ];
+  return new Map([...factsByKey].map(addSuccesses));
+}
+
+export interface CheckedDueTime {
+  readonly run: Execution;
+  readonly blockingKey: string | null;
+}
+
+/** What would become of the due times of one backfill. */
+export interface BackfillForecast {
+  /** The runs that can start. */
+  readonly runs: readonly Execution[];
+  /** Their due times. */
+  readonly spans: readonly DueSpan[];
+  /** How many due times each upstream key blocks. */
+  readonly blockedCounts: ReadonlyMap<string, number>;
+}
+
+/** Each item of `checkedSpans` holds consecutive due times. A blocked one splits its span. */
+export function summarizeDueTimes(checkedSpans: readonly (readonly CheckedDueTime[])[]): BackfillForecast {
+  const runs: Execution[] = [];
+  const spans: DueSpan[] = [];
+  const blockedCounts = new Map<string, number>();
+  for (const checked of checkedSpans) {
+    for (const [at, { run, blockingKey }] of checked.entries()) {
+      if (blockingKey !== null) {
+        blockedCounts.set(blockingKey, (blockedCounts.get(blockingKey) ?? 0) + 1);
+        continue;
+      }
+      const extended = checked[at - 1]?.blockingKey === null ? spans.pop() : undefined;
+      spans.push({ fromMs: extended?.fromMs ?? run.scheduledAtMs, throughMs: run.scheduledAtMs });
+      runs.push(run);
+    }
+  }
+  return { runs, spans, blockedCounts };
+}
