@@ -49,6 +49,19 @@ func logOf(action func()) string {
 	return output.String()
 }
 
+func TestRunChainRunsTheLaterStepsAndNamesThoseLeftOut(t *testing.T) {
+	fetch := yearly
+	fetch.Key = "fetch"
+	must(nodes.Create(ctx, fetch))
+	for _, key := range []string{"parse", "archive"} {
+		must(nodes.Create(ctx, NewTask{Key: key, After: []string{"fetch"}, Callback: yearly.Callback}))
+	}
+	must(nodes.Pause(ctx, "key:archive"))
+	warnings := strings.Join(must(nodes.RunChain(ctx, "key:fetch")).Warnings, "\n")
+	equal(t, []bool{strings.Contains(warnings, "archive"), strings.Contains(warnings, "paused")}, []bool{true, true})
+	equal(t, must(nodes.Get(ctx, "key:parse")).RunCount == 1, true)
+}
+
 func TestGetAndPutKeepAfter(t *testing.T) {
 	dump := yearly
 	dump.Key, dump.Timezone, dump.Jitter, dump.Except = "dump", "Asia/Tokyo", "5m", []string{"2099-12-24"}

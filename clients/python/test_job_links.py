@@ -29,6 +29,18 @@ class Tasks(unittest.TestCase):
         task = nodes.update(task["id"], {"after": None, "schedule": DISTANT_CRON})
         self.assertEqual([task["after"], task["warnings"]], [None, ['the task no longer runs after "dump"']])
 
+    def test_run_with_chain_runs_the_later_steps_and_names_those_left_out(self) -> None:
+        nodes.put("fetch", {"schedule": DISTANT_CRON, "callback": CALLBACK})
+        for key in ("parse", "archive"):
+            nodes.create({"key": key, "after": ["fetch"], "callback": CALLBACK})
+        nodes.pause("key:archive")
+        [warning] = nodes.run("key:fetch", chain=True)["warnings"]
+        self.assertRegex(warning, "archive.* paused")
+        self.assertEqual([run["trigger"] for run in nodes.executions("key:parse")], ["manual"])
+        with self.assertRaises(xcron.XcronError) as refused:
+            nodes.run("key:fetch", chain=True)
+        self.assertEqual(refused.exception.code, "chain_busy")
+
 
 class Jobs(AppTestCase):
     def test_a_run_names_its_upstream_run(self) -> None:

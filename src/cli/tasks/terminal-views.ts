@@ -32,9 +32,14 @@ export function formatRunState(
 
 /** Explains the failed runs that are not dead letters. */
 export function describeSupersededRuns(runs: readonly ReceivedRun[]): readonly string[] {
-  const numbers = runs.filter(({ counts_as }) => counts_as === 'failed').map(({ run }) => run);
-  if (numbers.length === 0) return [];
-  return [`Run${numbers.length > 1 ? 's' : ''} ${numbers.join(', ')} failed, not retried: the next run was due`];
+  const byCause = Map.groupBy(
+    runs.filter(({ counts_as }) => counts_as === 'failed'),
+    ({ repaired }) => (repaired ? 'replaced by a repair of the chain' : 'not retried: the next run was due'),
+  );
+  return [...byCause].map(
+    ([cause, failed]) =>
+      `Run${failed.length > 1 ? 's' : ''} ${failed.map(({ run }) => run).join(', ')} failed, ${cause}`,
+  );
 }
 
 /** A table drops the column of the last run if it is too wide. */
