@@ -175,7 +175,7 @@ for (const [direction, nominalDay, dueDay] of [
   ['previous', 10, 8],
 ] as const)
   test(`the printed command repairs a run that was moved to the ${direction} workday`, async (t) => {
-    const flags = ['--schedule', `0 2 ${nominalDay} * *`, '--except', 'weekends', '--on-excluded', direction];
+    const flags = ['--schedule', `0 2 ${nominalDay} * *`, '--except', '2027-12-25', '--otherwise', `${direction}_workday`];
     const { task, listSentBy, failUntil } = await startChain(t, flags);
     await task('cancel', 'key:summary');
     await failUntil(at(dueDay, 3));
@@ -213,14 +213,14 @@ test('the printed command repairs the chain of another namespace, if its task wa
 });
 
 test('outside a chain, task retry of a skipped run prints a plain backfill', async (t) => {
-  const { task, create, listSentBy, failUntil, served, advanceTo } = await startChain(t);
-  await create('alone', '--schedule', '0 * * * *');
+  const { task, create, listSentBy, served, advanceTo } = await startChain(t);
+  await create('alone', '--schedule', '30 * * * *');
   await task('update', 'key:alone', '--retry-attempts', '100');
   assert.equal((await task('chain', 'alone')).out, 'task alone is not part of a chain');
-  served.cluster.setTargetStatus(({ url }) => (url.endsWith('alone') ? 500 : 200));
-  await advanceTo(at(4, 3, 1));
-  await failUntil(at(4, 3, 1));
-  await advanceTo(at(4, 4, 5));
+  served.cluster.setTargetStatus(({ url }) => (url.endsWith('alone') ? 503 : 200));
+  await advanceTo(at(4, 2, 40));
+  served.cluster.setTargetStatus(200);
+  await advanceTo(at(4, 3, 10));
   const { err } = await task('retry', 'alone', '1');
   assert.deepEqual(await listSentBy(() => runSuggested(err)), ['alone']);
 });
