@@ -213,14 +213,10 @@ test('the printed command repairs the chain of another namespace, if its task wa
 });
 
 test('outside a chain, task retry of a skipped run prints a plain backfill', async (t) => {
-  const { task, create, listSentBy, served, advanceTo } = await startChain(t);
-  await create('alone', '--schedule', '30 * * * *');
-  await task('update', 'key:alone', '--retry-attempts', '100');
-  assert.equal((await task('chain', 'alone')).out, 'task alone is not part of a chain');
-  served.cluster.setTargetStatus(({ url }) => (url.endsWith('alone') ? 503 : 200));
-  await advanceTo(at(4, 2, 40));
-  served.cluster.setTargetStatus(200);
-  await advanceTo(at(4, 3, 10));
-  const { err } = await task('retry', 'alone', '1');
-  assert.deepEqual(await listSentBy(() => runSuggested(err)), ['alone']);
+  const { task, listSentBy, failUntil } = await startChain(t);
+  await failUntil(at(4, 9));
+  await task('update', 'key:summary', '--after', '');
+  assert.equal((await task('chain', 'summary')).out, 'task summary is not part of a chain');
+  const { err } = await task('retry', 'summary', '1');
+  assert.deepEqual(await listSentBy(() => runSuggested(err)), ['summary']);
 });
