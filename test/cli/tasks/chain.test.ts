@@ -175,7 +175,14 @@ for (const [direction, nominalDay, dueDay] of [
   ['previous', 10, 8],
 ] as const)
   test(`the printed command repairs a run that was moved to the ${direction} workday`, async (t) => {
-    const flags = ['--schedule', `0 2 ${nominalDay} * *`, '--except', '2027-12-25', '--otherwise', `${direction}_workday`];
+    const flags = [
+      '--schedule',
+      `0 2 ${nominalDay} * *`,
+      '--except',
+      '2027-12-25',
+      '--otherwise',
+      `${direction}_workday`,
+    ];
     const { task, listSentBy, failUntil } = await startChain(t, flags);
     await task('cancel', 'key:summary');
     await failUntil(at(dueDay, 3));
@@ -193,15 +200,13 @@ test('the printed commands resume a paused first step, and repair the night that
   assert.deepEqual(await listSentBy(() => runSuggested(out)), STEPS);
 });
 
-test('a step with a schedule of its own shows the night that the first step has missed', async (t) => {
+test('task show of a step with its own schedule names the repair of a night that was missed', async (t) => {
   const { task, advanceTo, listSentBy } = await startChain(t);
   await task('update', 'key:upload', '--schedule', '0 3 * * *');
   await task('skip', 'dump');
   await advanceTo(at(4, 9));
-  await task('pause', 'dump');
-  await advanceTo(at(5, 9));
-  const { out } = await task('chain', 'upload');
-  assert.deepEqual(await listSentBy(() => runSuggested(out)), STEPS);
+  const [, command = ''] = /^next step +"xcron task (.*)" repairs/m.exec((await task('show', 'upload')).out) ?? [];
+  assert.deepEqual(await listSentBy(() => task(...command.replace('DATE', '2027-01-04').split(' '))), STEPS);
 });
 
 test('the printed command repairs the chain of another namespace, if its task was given by id', async (t) => {
