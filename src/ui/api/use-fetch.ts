@@ -32,14 +32,14 @@ const cache = new Map<string, unknown>();
 export const clearResponseCache = (): void => cache.clear();
 
 /**
- * Fetches when the path or query changes, and then polls at the given interval while the page is visible. `read` must
- * be a stable function, because a new one triggers a new request.
+ * Fetches when the path or query changes, and then polls at the given interval while the page is visible. The
+ * interval can depend on the latest response. Functions must be stable, because a new one triggers a new request.
  */
 export function useFetch<T>(
   client: ApiClient,
   path: string | null,
   query: QueryParams,
-  intervalMs: number,
+  interval: number | ((value: T) => number),
   read?: ResponseParser<T>,
 ): FetchState<T> {
   const url = path === null ? null : path + toQueryString(query);
@@ -55,6 +55,7 @@ export function useFetch<T>(
     const controller = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;
     let isInFlight = false;
+    let intervalMs = typeof interval === 'number' ? interval : RETRY_DELAY_MS;
     const poll = async (): Promise<void> => {
       clearTimeout(timer);
       if (isInFlight) return;
@@ -68,6 +69,7 @@ export function useFetch<T>(
           ? { value: result.value, problem: null, url }
           : { value: before.value, problem: result.problem, url: before.url },
       );
+      if (result.ok && typeof interval !== 'number') intervalMs = interval(result.value);
       const isFinal = result.ok ? result.isStale !== true : result.problem.code === 'forbidden';
       if (intervalMs > 0)
         timer = setTimeout(pollIfVisible, isFinal ? intervalMs : Math.min(intervalMs, RETRY_DELAY_MS));
@@ -83,7 +85,7 @@ export function useFetch<T>(
       clearTimeout(timer);
       document.removeEventListener('visibilitychange', pollIfVisible);
     };
-  }, [client, url, intervalMs, read]);
+  }, [client, url, interval, read]);
 
   const reload = useCallback(() => refetch.current(), []);
   return { value: state.value, problem: state.problem, current: state.url === url, reload };

@@ -112,11 +112,13 @@ const EVENTS_BY_STATE: Readonly<Record<string, string>> = { completed: 'FINISH',
 function concernsRun(event: FoldedEvent['event'], run: number): boolean {
   // The entry that releases one run can withdraw others.
   if (event.type === 'ExecutionsWithdrawn') return event.runs.includes(run);
+  if (event.type === 'ExecutionRequested' && event.replaces?.includes(run)) return true;
   return !('run' in event) || event.run === run;
 }
 
 function describeUpstreamEvent(event: FoldedEvent['event'] | undefined): string | null {
-  if (event?.type === 'ExecutionOpened') return 'waits for upstream tasks';
+  const isTrialStep = event?.type === 'ExecutionRequested' && (event.chain ?? []).length > 0;
+  if (event?.type === 'ExecutionOpened' || isTrialStep) return 'waits for upstream tasks';
   if (event?.type !== 'UpstreamChecked') return null;
   return event.isReleased ? 'released' : event.upstream.map(({ key, state }) => `${key}: ${state}`).join(', ');
 }
@@ -137,10 +139,11 @@ export function toChangeEvent(
   const detail = describeUpstreamEvent(named);
   const from = before?.state ?? (kind === 'execution' ? 'due' : null);
   const to = after?.state ?? null;
+  const isRepair = type === 'ExecutionRequested' && from === 'failed';
   return {
     lineIndex,
     at,
-    event: (from === to ? undefined : EVENTS_BY_STATE[to ?? '']) ?? names[type] ?? type,
+    event: isRepair ? 'REPAIR' : ((from === to ? undefined : EVENTS_BY_STATE[to ?? '']) ?? names[type] ?? type),
     from,
     to,
     ...(detail !== null && { detail }),

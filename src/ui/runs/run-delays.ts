@@ -3,6 +3,7 @@ import type { Attempt, Execution } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { formatElapsed, startDelayMs } from './run-labels.ts';
 import { buildRunTimeline, describeStartDelay, getRunStartMs } from './run-timeline.ts';
+import { isTrialRun } from './upstream-wait.ts';
 
 const formatTime = (at: string): string => formatDateTime(Date.parse(at)).slice(11);
 const startVerbOf = (error: string | null): string => (isPreRequestError(error) ? 'attempted' : 'sent');
@@ -11,7 +12,8 @@ const startVerbOf = (error: string | null): string => (isPreRequestError(error) 
 export function describeRunStart(run: Execution, nowMs: number): string {
   const { trigger, attempts } = run;
   const startMs = getRunStartMs(run);
-  const what = trigger === 'schedule' ? 'Due' : trigger === 'manual' ? 'Started manually' : 'Backfill requested';
+  const manual = isTrialRun(run) ? 'Trial of the chain requested' : 'Started manually';
+  const what = trigger === 'schedule' ? 'Due' : trigger === 'manual' ? manual : 'Backfill requested';
   const start = `${what} at ${formatDateTimeWithZone(startMs)}`;
   const delay = describeStartDelay(buildRunTimeline(run, nowMs));
   if (delay !== null) return `${start}, ${delay}.`;

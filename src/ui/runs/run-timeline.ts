@@ -1,6 +1,6 @@
 import { describeDeferral, describeWait, formatWaitDuration, type Wait } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
-import { awaitsUpstream } from './upstream-wait.ts';
+import { awaitsUpstream, hasUpstream } from './upstream-wait.ts';
 
 /** Divides the lifetime of a run into spans. Time for which the node recorded no reason is labelled as such. */
 
@@ -37,7 +37,7 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
   // An attempt precedes the release only if the run failed while it waited, and was retried.
   const awaitUpstream = (untilMs: number, isOpen = false): void => {
     const toMs = run.released_at == null ? untilMs : Math.min(untilMs, Date.parse(run.released_at));
-    if (run.upstream === undefined || toMs <= atMs) return;
+    if (!hasUpstream(run) || toMs <= atMs) return;
     spans.push({ kind: 'upstream', fromMs: atMs, toMs, ...(isOpen && { isOpen }) });
     atMs = toMs;
   };

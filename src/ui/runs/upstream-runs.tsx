@@ -7,7 +7,7 @@ import { Panel } from '../components/panel.tsx';
 import { runUrl } from '../route.ts';
 import { UpstreamAdvice } from '../tasks/upstream-advice.tsx';
 import { useUpstreamTask } from '../tasks/upstream-task.ts';
-import { awaitsUpstream, listUnmetUpstream, type UpstreamRun } from './upstream-wait.ts';
+import { awaitsUpstream, isTrialRun, listUnmetUpstream, type UpstreamRun } from './upstream-wait.ts';
 
 const TONES: Readonly<Record<string, 'good' | 'bad' | 'warn'>> = {
   succeeded: 'good',
@@ -24,7 +24,8 @@ interface UpstreamRunsProps {
 
 /** Lists the runs that a run waits or has waited for. */
 export function UpstreamRuns({ client, task: { namespace }, run }: UpstreamRunsProps) {
-  if (run.upstream === undefined) return null;
+  const { upstream = [] } = run;
+  if (upstream.length === 0) return null;
   const unmet = listUnmetUpstream(run);
   const blocker = awaitsUpstream(run) ? (unmet.find(({ state }) => state !== 'pending') ?? unmet[0]) : undefined;
   return (
@@ -36,11 +37,15 @@ export function UpstreamRuns({ client, task: { namespace }, run }: UpstreamRunsP
     >
       <div class="stack-small">
         <ul class="records">
-          {run.upstream.map((match) => (
+          {upstream.map((match) => (
             <UpstreamRunItem key={match.key} client={client} namespace={namespace} match={match} />
           ))}
         </ul>
-        {blocker && <UpstreamAdvice client={client} namespace={namespace} blocker={blocker.key} runs={[run]} />}
+        {blocker === undefined ? null : isTrialRun(run) ? (
+          <p>This run starts when these runs have succeeded, and is cancelled if one of them fails.</p>
+        ) : (
+          <UpstreamAdvice client={client} namespace={namespace} blocker={blocker.key} runs={[run]} />
+        )}
         {run.released_at != null && unmet.length > 0 ? <p>A user started this run without waiting.</p> : null}
       </div>
     </Panel>

@@ -8,6 +8,11 @@ export type UpstreamRun = NonNullable<Execution['upstream']>[number];
 export const awaitsUpstream = ({ state, upstream, next_attempt_at }: Execution): boolean =>
   state === 'waiting' && upstream !== undefined && next_attempt_at === null;
 
+/** A trial is the manual run of a chain. Its run of a task without `after` has an empty `upstream`. */
+export const isTrialRun = ({ trigger, upstream }: Execution): boolean => trigger === 'manual' && upstream !== undefined;
+
+export const hasUpstream = ({ upstream = [] }: Execution): boolean => upstream.length > 0;
+
 /** Whether the last run of a task waits. Lists have only a summary of the run, without its upstream runs. */
 export function seemsToAwaitUpstream({ after, last_run: run, health_cause: cause }: Task): boolean {
   if (after == null || run?.state !== 'waiting') return false;

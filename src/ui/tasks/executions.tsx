@@ -37,7 +37,13 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
           Cancelled by <bdi>{execution.cancelled_by}</bdi>
         </p>
       )}
-      {execution.counts_as === 'failed' ? <p class="small quiet">Failed, not retried: the next run was due.</p> : null}
+      {execution.counts_as === 'failed' ? (
+        <p class="small quiet">
+          {execution.repaired
+            ? 'Failed, and replaced by a repair of the chain.'
+            : 'Failed, not retried: the next run was due.'}
+        </p>
+      ) : null}
       {deadline_at == null || isJob ? null : (
         <p class="small quiet">
           Next attempt unless the target reports first: <Timestamp at={deadline_at} />

@@ -12,9 +12,10 @@ export function useUpstreamTask(
   client: ApiClient,
   namespace: string | null | undefined,
   key: string | undefined,
+  pollIntervalMs: number = LINK_POLL_INTERVAL_MS,
 ): TaskWithHealth | 'missing' | null {
   const path = key === undefined ? null : taskPathByKey(namespace, key);
-  const { value, problem, current } = useFetch<TaskWithHealth>(client, path, {}, LINK_POLL_INTERVAL_MS);
+  const { value, problem, current } = useFetch<TaskWithHealth>(client, path, {}, pollIntervalMs);
   if (problem?.code === 'task_not_found') return 'missing';
   return current ? value : null;
 }

@@ -6,6 +6,10 @@ interface WriteWarningsProps {
   readonly onDismiss: () => void;
 }
 
+/** Most messages of the API start in lower case, and have no full stop. */
+export const formatSentence = (message: string): string =>
+  escapeBidiOverrides(`${message.charAt(0).toUpperCase()}${message.slice(1)}${message.endsWith('.') ? '' : '.'}`);
+
 /** Shows the warnings in the response to a write that has succeeded. */
 export const WriteWarnings = ({ warnings, onDismiss }: WriteWarningsProps) =>
   warnings.length === 0 ? null : (
@@ -15,7 +19,7 @@ export const WriteWarnings = ({ warnings, onDismiss }: WriteWarningsProps) =>
       onDismiss={onDismiss}
     >
       {warnings.map((warning) => (
-        <div key={warning}>{escapeBidiOverrides(`${warning.charAt(0).toUpperCase()}${warning.slice(1)}.`)}</div>
+        <div key={warning}>{formatSentence(warning)}</div>
       ))}
     </Alert>
   );

@@ -6,7 +6,7 @@ import { isolateBidi } from '../../components/names.ts';
 import { formatDateTimeWithZone } from '../../components/relative-time.ts';
 import { limitUrl } from '../../route.ts';
 import { formatHandlerMessage, formatStatus } from '../../runs/run-labels.ts';
-import { awaitsUpstream, describeUpstreamWait } from '../../runs/upstream-wait.ts';
+import { awaitsUpstream, describeUpstreamWait, isTrialRun, listUnmetUpstream } from '../../runs/upstream-wait.ts';
 import { describeHealthCause, type Subject } from '../../tasks/health-cause.ts';
 import { describeRecordActor } from '../../tasks/history-labels.ts';
 import type { RunTransition } from '../statechart/run-path.ts';
@@ -127,7 +127,10 @@ export function explainRun(
   const subject = `Run ${run.run}`;
   const held = explainRateLimit(subject, sender);
   if (held !== null) return held;
-  if (awaitsUpstream(run)) return explain(`${subject} waits ${describeUpstreamWait(run)}.`, linkToUpstreamRuns(run));
+  if (awaitsUpstream(run)) {
+    const trial = isTrialRun(run) ? ' belongs to a trial of the chain, and' : '';
+    return explain(`${subject}${trial} waits ${describeUpstreamWait(run)}.`, linkToUpstreamRuns(run));
+  }
   const last = run.attempts.at(-1);
   if (run.queued != null) {
     const { text, links } = explainQueued(
@@ -160,6 +163,12 @@ export function explainRun(
     case 'skipped':
     case 'cancelled':
       if (run.cancelled_by !== undefined) return explain(`${subject} was stopped by ${run.cancelled_by}.`);
+      if (run.repaired) return explain(`${subject} failed, and a repair of its chain replaced it${outcome}.`, links);
+      if (isTrialRun(run) && run.released_at == null && listUnmetUpstream(run).length > 0)
+        return explain(
+          `${subject} belongs to a trial of the chain, and was ${run.state} while it waited ${describeUpstreamWait(run)}.`,
+          linkToUpstreamRuns(run),
+        );
       return explain(`${subject} was ${run.state} before it finished; the run does not record the cause.`, [
         { label: 'Task history', href: formatActorLink({ kind: 'task', id: run.task_id }) },
       ]);
@@ -174,6 +183,7 @@ export function explainTransition(
 ): Explanation {
   if (attempt === undefined) {
     if (event === 'REQUEST') return explain('A client requested the run, which then waited for its first attempt.');
+    if (event === 'REPAIR') return explain('A repair of the chain replaced the run, so it cannot be retried.');
     if (event === 'REVIVE') return explain('A client retried the run, which reset its failure count.');
     return explain(event === 'FALL_DUE' ? 'The run became due.' : `The run ended as ${to}.`);
   }

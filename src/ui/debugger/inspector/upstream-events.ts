@@ -1,4 +1,5 @@
 import type { Execution } from '../../api/responses.ts';
+import { hasUpstream, isTrialRun } from '../../runs/upstream-wait.ts';
 import type { ActorEvent, ContextEntry } from './actor-view.ts';
 import { explain, linkToUpstreamRuns } from './explanations.ts';
 
@@ -8,12 +9,13 @@ export const toUpstreamEntries = ({ upstream = [] }: Execution): readonly Contex
 /** Adds the wait for upstream tasks to the events of a run. It starts with REQUEST, and its end is no transition. */
 export function addUpstreamWait(run: Execution, events: readonly ActorEvent[]): readonly ActorEvent[] {
   const [request, ...others] = events;
-  if (run.upstream === undefined || request?.event !== 'REQUEST') return events;
+  if (!hasUpstream(run) || request?.event !== 'REQUEST') return events;
   const links = linkToUpstreamRuns(run);
+  const origin = isTrialRun(run) ? 'A trial of the chain requested the run, which' : 'The run became due, and';
   const opened: ActorEvent = {
     ...request,
     detail: 'waits for upstream tasks',
-    why: explain('The run became due, and waited for its upstream tasks.', links),
+    why: explain(`${origin} waited for its upstream tasks.`, links),
   };
   const { released_at: at } = run;
   // If a user ended the wait, REVIVE shows that.

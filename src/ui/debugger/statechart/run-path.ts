@@ -1,5 +1,6 @@
 import { isPreRequestError, RESPONSE_REJECTED_ERROR } from '../../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../../api/responses.ts';
+import { hasUpstream } from '../../runs/upstream-wait.ts';
 import type { ActorPath, Transition } from './transition.ts';
 
 /** A transition of a run. `at` and `attempt` are null if the stored run does not have them. */
@@ -22,6 +23,12 @@ const EXPIRY_ERRORS: readonly (string | null)[] = ['target_down', 'given_up', 'u
  * with `report`, a 2xx response means that the target accepted the run.
  */
 export function deriveRunPath(run: Execution, completion?: string | null): RunPath {
+  if (run.repaired && run.state === 'cancelled') {
+    const failed = deriveRunPath({ ...run, state: 'failed' }, completion);
+    // The time of the repair is not stored.
+    const repair = { event: 'REPAIR', from: 'failed', to: run.state, at: null, attempt: null };
+    return { ...failed, current: run.state, path: [...failed.path, repair] };
+  }
   const path: RunTransition[] = [];
   let state = 'due';
   const take = (event: string, to: string, at: string | null, attempt: number | null = null): void => {
@@ -35,7 +42,7 @@ export function deriveRunPath(run: Execution, completion?: string | null): RunPa
   // Only the last manual retry is stored. It follows this attempt.
   const retried = run.attempts.findLast(({ claimed_at }) => retry !== undefined && claimed_at < retry.at);
   // A retry before the first attempt has ended the wait for upstream tasks.
-  if (retry !== undefined && retried === undefined && run.upstream !== undefined && !isPartial)
+  if (retry !== undefined && retried === undefined && hasUpstream(run) && !isPartial)
     take('REVIVE', 'waiting', retry.at);
   for (const attempt of run.attempts) {
     const { number, result, ended_at: endedAt } = attempt;

@@ -10,6 +10,7 @@ import { Menu } from '../../components/menu.tsx';
 import { formatTaskLabel, isolateBidi } from '../../components/names.ts';
 import { useNamespacedPath } from '../../components/namespace.tsx';
 import type { TaskListFilter } from '../../route.ts';
+import { seemsToAwaitUpstream } from '../../runs/upstream-wait.ts';
 import { WriteWarnings } from '../write-warnings.tsx';
 import { type BulkAction, type BulkActionScope, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
 
@@ -134,12 +135,17 @@ interface RowMenuProps {
   readonly act: (verb: BulkAction) => void;
 }
 
+function formatRunLabel(task: TaskWithRuns): string {
+  if (task.health_cause?.upstream !== undefined || seemsToAwaitUpstream(task)) return 'Run out of order';
+  return task.state === 'completed' ? 'Run again' : 'Run now';
+}
+
 /** The action menu of one row in the task list. */
 export const RowMenu = ({ task, act }: RowMenuProps) => (
   <Menu label={`Actions: ${isolateBidi(formatTaskLabel(task))}`}>
     {task.state === 'scheduled' || task.state === 'completed' ? (
       <Button kind="plain" onClick={() => act('run')}>
-        {task.state === 'completed' ? 'Run again' : 'Run now'}
+        {formatRunLabel(task)}
       </Button>
     ) : null}
     {task.state === 'scheduled' ? (

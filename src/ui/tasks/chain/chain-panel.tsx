@@ -1,0 +1,73 @@
+import { Workflow } from 'lucide-preact';
+import type { ApiClient } from '../../api/client.ts';
+import type { ChainTime, Task } from '../../api/responses.ts';
+import { Button } from '../../components/button.tsx';
+import { pluralize } from '../../components/numbers.ts';
+import { Panel } from '../../components/panel.tsx';
+import { useHasRole } from '../../components/permission.tsx';
+import { formatDateTime } from '../../components/relative-time.ts';
+import { ChainGraph } from './chain-graph.tsx';
+import { type ChainRequest, toRepairRequest, toTrialRequest } from './chain-requests.ts';
+import { mayNeedRepair } from './chain-steps.ts';
+import type { ChainState } from './use-chain.ts';
+
+interface ChainPanelProps {
+  readonly client: ApiClient;
+  readonly task: Task;
+  readonly chain: ChainState;
+  /** Opens the dialog that confirms the request. */
+  readonly onPropose: (request: ChainRequest) => void;
+}
+
+/** Shows the chain of a task for one time, and offers to run or repair it. Renders nothing if the task has no links. */
+export function ChainPanel({ client, task, chain, onPropose }: ChainPanelProps) {
+  const isEditor = useHasRole('editor');
+  if (chain.value === null) return null;
+  const { time, times, steps, truncated } = chain.value;
+  const [first] = steps;
+  if (first === undefined || steps.every(({ after }) => after.length === 0)) return null;
+  const mayRepair = isEditor && task.finished_at === null && time?.manual === false && steps.some(mayNeedRepair);
+  const hasLaterSteps = steps.some(({ after }) => task.key !== null && after.includes(task.key));
+  const trial = isEditor && task.state === 'scheduled' && hasLaterSteps ? toTrialRequest(task) : null;
+  return (
+    <Panel
+      title="Chain"
+      icon={Workflow}
+      note={`${truncated ? 'the first ' : ''}${pluralize(steps.length, 'step', 'steps')}`}
+      actions={
+        <>
+          {time === null ? null : <TimeSelector shown={time} times={times} at={chain.at} onSelect={chain.select} />}
+          {mayRepair ? <Button onClick={() => onPropose(toRepairRequest(first, time))}>Repair …</Button> : null}
+          {trial === null ? null : <Button onClick={() => onPropose(trial)}>{trial.label} …</Button>}
+        </>
+      }
+      isPadded
+    >
+      <ChainGraph client={client} task={task} steps={steps} />
+    </Panel>
+  );
+}
+
+interface TimeSelectorProps {
+  readonly shown: ChainTime;
+  readonly times: readonly ChainTime[];
+  readonly at: string | null;
+  readonly onSelect: (at: string) => void;
+}
+
+function TimeSelector({ shown, times, at, onSelect }: TimeSelectorProps) {
+  // Newer runs can push the selected time out of the recent ones.
+  const options = times.some((time) => time.at === shown.at) ? times : [...times, shown];
+  return (
+    <label class="chain-time">
+      <span class="quiet small">Time</span>
+      <select class="input" value={at ?? shown.at} onChange={(event) => onSelect(event.currentTarget.value)}>
+        {options.map((time) => (
+          <option key={time.at} value={time.at}>
+            {`${formatDateTime(Date.parse(time.at))}${time.manual ? ' (trial)' : ''}`}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}

@@ -1,0 +1,168 @@
+import assert from 'node:assert/strict';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import type { Browser, Page } from 'playwright-core';
+import { assertAccessible } from './accessibility.ts';
+import { openBrowser, openPage } from './browser.ts';
+import { NIGHTLY_CHAIN, startChainNode } from './chain-node.ts';
+
+const KEYS = Object.keys(NIGHTLY_CHAIN);
+
+const panelOf = (page: Page) => page.getByRole('region', { name: 'Chain' });
+const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
+const pressInPanel = (page: Page, name: string) => panelOf(page).getByRole('button', { name, exact: true }).click();
+const mainButton = (page: Page, name: string) => page.locator('.page-header .button-main', { hasText: name });
+
+const waitForStep = (page: Page, key: string, state: string) =>
+  panelOf(page)
+    .getByRole('listitem')
+    .filter({ has: page.getByRole('link', { name: key, exact: true }) })
+    .getByText(state, { exact: true })
+    .waitFor();
+
+async function readList(page: Page, name: string): Promise<readonly string[]> {
+  const list = page.getByRole('dialog').getByRole('list', { name });
+  await list.waitFor();
+  return list.getByRole('listitem').allTextContents();
+}
+
+async function start(page: Page): Promise<void> {
+  await press(page, 'Start');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+}
+
+function assertRanInOrder(calls: readonly string[]): void {
+  assert.deepEqual(calls.with(1, 'both').with(2, 'both'), ['dump', 'both', 'both', 'prune', 'summary']);
+  assert.deepEqual(calls.slice(1, 3).toSorted(), ['upload', 'verify']);
+}
+
+/** The dump of the first night fails. Its target then recovers. */
+async function startBlockedChain(t: TestContext) {
+  const node = await startChainNode(t);
+  node.statuses.set('dump', 400);
+  await node.clock.advance('121m');
+  node.statuses.clear();
+  node.calls.length = 0;
+  return node;
+}
+
+describe('a chain in the dashboard', () => {
+  let browser: Browser;
+  before(async () => {
+    browser = await openBrowser();
+  });
+  after(() => browser?.close());
+
+  test('a trial names the steps that it leaves out, runs the others in order, and is refused while it lasts', async (t) => {
+    const { url, client, clock, statuses, calls, ids, pageOf } = await startChainNode(t);
+    await client.pause('key:verify');
+    const { page, pageErrors } = await openPage(t, browser, pageOf('dump'));
+    await pressInPanel(page, 'Run the chain …');
+    assert.deepEqual(await readList(page, 'Steps to start'), ['dump', 'upload']);
+    const leftOut = await readList(page, 'Steps that are left out');
+    assert.equal(leftOut.length, 3);
+    assert.match(leftOut.join('\n'), /^verify.+paused.*\nprune.+verify.*\nsummary.+prune/);
+    await assertAccessible(page, 'the dialog of a trial');
+    await press(page, 'Go back');
+
+    await client.resume('key:verify');
+    statuses.set('dump', 503);
+    await pressInPanel(page, 'Run the chain …');
+    assert.deepEqual(await readList(page, 'Steps to start'), KEYS);
+    await start(page);
+    await clock.advance('1ms');
+    await waitForStep(page, 'prune', 'waiting for upstream');
+    await pressInPanel(page, 'Run the chain …');
+    await page.getByRole('dialog').getByRole('alert').getByText('The chain has unfinished runs').waitFor();
+    assert.equal(await page.getByRole('button', { name: 'Start' }).count(), 0);
+
+    await page.goto(`${pageOf('prune')}/runs/1`);
+    await page.getByText('This run starts when these runs have succeeded').waitFor();
+    await page.goto(`${pageOf('dump')}/runs/1`);
+    await page.getByRole('heading', { name: 'Run 1 of dump' }).waitFor();
+    await page.getByText(/^Trial of the chain requested at/).waitFor();
+    assert.equal(await page.getByText(/upstream (runs|tasks)/i).count(), 0);
+    await page.goto(`${url}/debug#actor=run:${ids.get('upload')}/1`);
+    await page.getByText('belongs to a trial of the chain, and waits for upstream task dump').first().waitFor();
+
+    statuses.clear();
+    calls.length = 0;
+    await clock.advance('30m');
+    assertRanInOrder(calls);
+    await page.goto(pageOf('upload'));
+    await waitForStep(page, 'summary', 'succeeded');
+    await pressInPanel(page, 'Run the chain from here …');
+    assert.deepEqual(await readList(page, 'Steps to start'), ['upload', 'prune', 'summary']);
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('the main button of a blocked task repairs the night, and the dead letter shows that', async (t) => {
+    const { url, clock, calls, ids, pageOf } = await startBlockedChain(t);
+    const { page, pageErrors } = await openPage(t, browser, pageOf('prune'));
+    await waitForStep(page, 'dump', 'failed');
+    await waitForStep(page, 'summary', 'blocked');
+    await mainButton(page, 'Repair …').waitFor();
+    await assertAccessible(page, 'the page of a blocked task');
+    assert.equal(await page.getByRole('button', { name: /^Run (now|out of order)/ }).count(), 0);
+    await press(page, 'More actions');
+    await page.getByRole('button', { name: 'Run out of order' }).waitFor();
+    await page.keyboard.press('Escape');
+
+    await mainButton(page, 'Repair …').click();
+    assert.deepEqual(await readList(page, 'Steps to start'), ['dump']);
+    await start(page);
+    await clock.advance('1m');
+    assertRanInOrder(calls);
+
+    await page.goto(`${pageOf('dump')}/runs/1`);
+    await page.getByText('Failed, and replaced by a repair of the chain.').waitFor();
+    assert.equal(await page.getByRole('button', { name: /^Retry/ }).count(), 0);
+    await page.goto(`${url}/debug#actor=run:${ids.get('dump')}/1`);
+    await page.getByText('Run 1 failed, and a repair of its chain replaced it').first().waitFor();
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('on a phone, the steps form a list, and an earlier night is repaired from the panel', async (t) => {
+    const { clock, calls, pageOf } = await startBlockedChain(t);
+    await clock.advance('24h');
+    calls.length = 0;
+    const options = { viewport: { width: 390, height: 800 }, timezoneId: 'UTC' };
+    const { page, pageErrors } = await openPage(t, browser, pageOf('summary'), options);
+    await waitForStep(page, 'summary', 'succeeded');
+    for (const step of await panelOf(page).getByRole('listitem').all()) {
+      const box = await step.boundingBox();
+      assert.ok(box !== null && box.x >= 0 && box.x + box.width <= options.viewport.width);
+    }
+    assert.equal(await page.getByRole('button', { name: 'Repair …' }).count(), 0);
+    await panelOf(page).getByLabel('Time').selectOption({ label: '2027-01-01 02:00:00' });
+    await waitForStep(page, 'summary', 'missed');
+    await pressInPanel(page, 'Repair …');
+    assert.deepEqual(await readList(page, 'Steps to start'), KEYS);
+    await start(page);
+    await clock.advance('1m');
+    assertRanInOrder(calls);
+    await waitForStep(page, 'summary', 'succeeded');
+    assert.deepEqual(pageErrors, []);
+  });
+
+  test('the advice for a missed step that runs after another is a repair, and not a manual run', async (t) => {
+    const { client, clock, pageOf } = await startChainNode(t);
+    await client.skip('key:upload');
+    await clock.advance('121m');
+    const { page } = await openPage(t, browser, pageOf('prune'));
+    const health = page.getByRole('region', { name: 'Health' });
+    await health.getByText('Repair the chain, which runs upload and the other missing steps in order.').waitFor();
+  });
+
+  test('a viewer sees the chain, and no action', async (t) => {
+    const { url, pageOf } = await startBlockedChain(t);
+    const { page } = await openPage(t, browser, `${url}/livez`);
+    await page.route('**/v1/whoami', async (route) => {
+      const user = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...user, role: 'viewer' } });
+    });
+    await page.goto(pageOf('prune'));
+    await page.getByText('viewer', { exact: true }).waitFor();
+    await waitForStep(page, 'prune', 'blocked');
+    assert.equal(await page.getByRole('button', { name: /^(Repair|Run|Retry|More actions)/ }).count(), 0);
+  });
+});
