@@ -96,6 +96,15 @@ test('a dead letter that is retried manually passes through failed', () => {
   assertEvents(given, 'CLAIM FAIL REVIVE');
 });
 
+test('a dead letter that a repair has replaced has failed before it was cancelled', () => {
+  const given = claimRun();
+  given.outcome(1, responseOutcome(404));
+  const repaired = toExecutionJson({ ...given.run(1), state: 'cancelled', countsAs: 'failed', isRepaired: true });
+  const { path, current } = deriveRunPath(JSON.parse(serializeJson(repaired)));
+  assert.equal(path.map(({ event }) => event).join(' '), 'CLAIM FAIL REPAIR');
+  assert.equal(replay(executionMachine, 'due', path), current);
+});
+
 test('the path distinguishes a manual retry from an automatic one', () => {
   const given = claimRun();
   given.outcome(1, responseOutcome(500));

@@ -79,12 +79,13 @@ export const JOB_COLUMNS: readonly Column<TaskRow>[] = [
   { title: 'Payload', cell: ({ job }) => <Excerpt text={job?.payload} /> },
 ];
 
-export const RunLink = ({ run: { task_id, run, trigger } }: { readonly run: Execution }) => (
+export const RunLink = ({ run: { task_id, run, trigger, repaired } }: { readonly run: Execution }) => (
   <span class="run-table-run">
     <a class="number" href={runUrl(task_id, run)}>
       Run {run}
     </a>
     {trigger === 'schedule' ? null : <span class="quiet small"> {trigger}</span>}
+    {repaired ? <span class="quiet small"> repaired</span> : null}
   </span>
 );
 

@@ -18,7 +18,7 @@ const EXPLANATIONS: Readonly<Record<ChainRequest['kind'], string>> = {
 interface ChainDialogProps {
   readonly client: ApiClient;
   readonly request: ChainRequest;
-  /** Receives the warnings of the response that the dialog has not shown. */
+  /** Receives the warnings of the response. */
   readonly onStarted: (warnings: readonly string[]) => void;
   readonly onClose: () => void;
 }
@@ -36,7 +36,7 @@ export function ChainDialog({ client, request, onStarted, onClose }: ChainDialog
   const start = async (): Promise<void> => {
     setBusy(true);
     const result = await sendChainRequest(client, request);
-    if (result.ok) onStarted((result.value.warnings ?? []).filter((warning) => !plan?.warnings.includes(warning)));
+    if (result.ok) onStarted(result.value.warnings ?? []);
     else setProblem(result.problem);
   };
   const mayStart = problem === null && plan !== null && plan.steps.length > 0;
@@ -72,6 +72,8 @@ const StepKey = ({ step }: { readonly step: { readonly id: string; readonly key:
 
 function Plan({ plan, explanation }: { readonly plan: ChainPlan; readonly explanation: string }) {
   const { steps, leftOut } = plan;
+  // The warnings repeat `leftOut`. Without it, they name the due times that a step which does start has to omit.
+  const warnings = leftOut.length === 0 ? plan.warnings : [];
   return (
     <>
       {steps.length === 0 ? (
@@ -100,6 +102,9 @@ function Plan({ plan, explanation }: { readonly plan: ChainPlan; readonly explan
           </ul>
         </Alert>
       )}
+      {warnings.map((warning) => (
+        <Alert key={warning} kind="warn" title={formatSentence(warning)} />
+      ))}
       <p class="quiet">{explanation}</p>
     </>
   );
