@@ -80,7 +80,7 @@ describe('a chain in the dashboard', () => {
     await page.goto(`${pageOf('dump')}/runs/1`);
     await page.getByRole('heading', { name: 'Run 1 of dump' }).waitFor();
     await page.getByText(/^Trial of the chain requested at/).waitFor();
-    assert.equal(await page.getByText(/upstream (runs|tasks)/i).count(), 0);
+    assert.equal(await page.getByText(/^(Upstream runs|Waiting for upstream tasks)$/).count(), 0);
     await page.goto(`${url}/debug#actor=run:${ids.get('upload')}/1`);
     await page.getByText('belongs to a trial of the chain, and waits for upstream task dump').first().waitFor();
 

@@ -93,7 +93,7 @@ function Plan({ plan, explanation }: { readonly plan: ChainPlan; readonly explan
       )}
       {leftOut.length === 0 ? null : (
         <Alert kind="warn" title="Left out">
-          <ul aria-label="Steps that are left out">
+          <ul class="chain-left-out" aria-label="Steps that are left out">
             {leftOut.map((step) => (
               <li key={`${step.id} ${step.reason}`}>
                 <StepKey step={step} /> {escapeBidiOverrides(step.reason)}
