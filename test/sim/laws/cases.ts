@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { hashText, mix } from '../../../src/sim/hash.ts';
 import { ACCOUNT_LAWS } from './families/accounts.ts';
+import { CHAIN_LAWS } from './families/chains.ts';
 import { DEPENDENCY_LAWS } from './families/dependencies.ts';
 import { DRY_RUN_LAWS } from './families/dry-runs.ts';
 import { EDIT_LAWS } from './families/edits.ts';
@@ -17,6 +18,7 @@ const LAWS = {
   ...EDIT_LAWS,
   ...DRY_RUN_LAWS,
   ...DEPENDENCY_LAWS,
+  ...CHAIN_LAWS,
   ...JOB_LAWS,
   ...ACCOUNT_LAWS,
   ...TASK_FILE_LAWS,

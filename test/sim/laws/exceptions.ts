@@ -104,6 +104,8 @@ export const EXCEPTIONS = {
     quote: 'A backfill of a dependent task does wait: each of its runs needs the upstream run for that time.',
   },
   manualRunOutsideSchedule: { page: 'tasks.md', quote: 'To add one run outside the schedule' },
+  manualRunUsesLimit: { page: 'tasks.md', quote: "It still waits for the task's [`limit`](limits.md)." },
+  queuedRunWaits: { page: 'schedules.md', quote: '| `queue` | The new run waits.' },
   restoreForgetsHistory: { page: 'tasks.md', quote: "It does not get the old task's history" },
   cancelledTaskComesBack: {
     page: 'tasks.md',

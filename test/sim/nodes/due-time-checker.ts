@@ -96,8 +96,8 @@ const DECISION_DELAY_MS_MAX = 100;
 export class DueTimeChecker {
   readonly #tasks = new Map<TaskId, TrackedTask>();
   readonly #started = new Set<string>();
-  /** Cancelled runs. A backfill may run their due times again. */
-  readonly #withdrawn = new Set<string>();
+  /** Cancelled runs and dead letters. A backfill may run their due times again, with the same ids. */
+  readonly #repeatable = new Set<string>();
   /** Manually skipped due times. They stay skipped after any clock correction. */
   readonly #skipped = new Set<string>();
   /** Runs that a client has stopped. */
@@ -204,7 +204,7 @@ export class DueTimeChecker {
         this.#onClaimed(event, atMs, latestMs);
         return;
       case 'ExecutionRequested':
-        if (this.#withdrawn.delete(event.executionId)) this.#started.delete(event.executionId);
+        if (this.#repeatable.delete(event.executionId)) this.#started.delete(event.executionId);
         // The task completed while it was paused: a task that is still paused cannot be run.
         if (this.#task(event.taskId).nextAtMs === null) this.#task(event.taskId).state = 'scheduled';
         this.#startExecution(event.taskId, event.run, event.executionId, atMs, 0, null);
@@ -219,6 +219,7 @@ export class DueTimeChecker {
           waiting.waitsUntilMs = atMs;
           return;
         }
+        this.#repeatable.delete(this.#failed.get(keyOf(event))?.executionId ?? '');
         this.#open.set(keyOf(event), {
           taskId: event.taskId,
           executionId: '',
@@ -287,13 +288,14 @@ export class DueTimeChecker {
           const isUnsent = (isPreclaimed || waitsUntilMs !== null) && !(isRunning || hasFailed || wasLost);
           // If nothing was sent, the same due time may recur after a schedule change or a clock correction.
           if (attempt === 0 || isUnsent) this.#started.delete(executionId);
-          else this.#withdrawn.add(executionId);
+          else this.#repeatable.add(executionId);
           this.#open.delete(keyOf({ taskId: event.taskId, run }));
         }
         return;
       case 'ExecutionFailed': {
         const { executionId = '' } = this.#open.get(keyOf(event)) ?? {};
         this.#failed.set(keyOf(event), { executionId, attempt: event.attempt });
+        this.#repeatable.add(executionId);
         this.#open.delete(keyOf(event));
         return;
       }

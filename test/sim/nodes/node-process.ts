@@ -64,6 +64,7 @@ const clusterId = 'simulated' as ClusterId;
 
 export class NodeProcess implements HostedProcess {
   readonly node: Node;
+  readonly clock: Clock;
   readonly projection: Projection;
   readonly #log: LogStore;
   readonly #slow: SlowLog;
@@ -78,6 +79,7 @@ export class NodeProcess implements HostedProcess {
 
   constructor(host: NodeHost, world: NodeProcessDeps) {
     const { disk } = host;
+    this.clock = world.clock;
     this.#onAbsent = world.onAbsent;
     disk.starts += 1;
     disk.highestIncarnation = Math.max(disk.highestIncarnation, disk.starts);

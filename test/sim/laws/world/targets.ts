@@ -74,6 +74,8 @@ export class Targets {
   readonly alerts: { readonly atMs: number; readonly body: Alert }[] = [];
   /** By task key. A task without an entry succeeds. */
   readonly behaviours = new Map<string, Behaviour>();
+  /** Selects runs that get another behaviour than that of their task. */
+  findOverride: (nominalAt: string) => Behaviour | undefined = () => undefined;
   readonly #host: TargetHost;
 
   constructor(host: TargetHost) {
@@ -94,7 +96,8 @@ export class Targets {
     const isFirst = !this.calls.some((other) => other.key === key && other.nominalAt === nominalAt);
     const call: Call = { key, atMs: this.#host.clock.nowMs(), nominalAt, status: null };
     this.calls.push(call);
-    const { status, afterMs } = BEHAVIOURS[this.behaviours.get(key) ?? 'succeeds'](nominalAt, isFirst);
+    const behaviour = this.findOverride(nominalAt) ?? this.behaviours.get(key) ?? 'succeeds';
+    const { status, afterMs } = BEHAVIOURS[behaviour](nominalAt, isFirst);
     const recordStatus = (): void => {
       call.status = status;
     };

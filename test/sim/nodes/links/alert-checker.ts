@@ -1,10 +1,9 @@
 import type { RunStalled, TaskEvent, UpstreamChecked } from '../../../../src/tasks/evolve/event.ts';
 import type { TaskId } from '../../../../src/tasks/task.ts';
 import { assertRule } from '../../checks/rule.ts';
-import type { NodeWorld } from '../node-world.ts';
-import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import { type AppliedDecision, InvariantChecker, type Obligation } from './link-checker.ts';
 import { findGraceMs, findStanding, isBad } from './matching.ts';
-import { CONCURRENT_MS, formatTask, formatTime, listGatedRuns, type ModelTask, type TaskModel } from './task-model.ts';
+import { CONCURRENT_MS, formatTask, formatTime, listGatedRuns, type ModelTask } from './task-model.ts';
 
 const HOUR_MS = 3_600_000;
 /** The alert of a stalled run has a margin beyond the hour. */
@@ -22,10 +21,8 @@ interface Block {
 const urlOf = ({ definition }: ModelTask): string | null => definition.onFailure?.url ?? null;
 
 /** Checks that a task that has been blocked for an hour alerts once, unless its blocker reports the incident (U8). */
-export class AlertChecker implements InvariantChecker {
+export class AlertChecker extends InvariantChecker {
   readonly counts = { blockedAlerts: 0, silentBlocks: 0 };
-  readonly #world: NodeWorld;
-  readonly #model: TaskModel;
   readonly #blocks = new Map<ModelTask, Block>();
   /** The tasks that have alerted since their last success or update. */
   readonly #alerted = new Set<ModelTask>();
@@ -35,14 +32,9 @@ export class AlertChecker implements InvariantChecker {
   /** The notifications that have not been delivered, with the task that each is about. */
   readonly #undelivered = new Map<TaskId, ModelTask>();
 
-  constructor(world: NodeWorld, model: TaskModel) {
-    this.#world = world;
-    this.#model = model;
-  }
-
   beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
     if (event.type === 'ExecutionSucceeded') this.#undelivered.delete(event.taskId);
-    const task = this.#model.taskOf(event);
+    const task = this.model.taskOf(event);
     if (task === undefined) return;
     if (event.type === 'UpstreamChecked') this.#onChecked(task, event, decision.atMs);
     if (event.type === 'RunStalled' && event.upstream !== undefined) this.#checkAlert(task, event, decision);
@@ -54,7 +46,7 @@ export class AlertChecker implements InvariantChecker {
       );
     if ('isTold' in event && event.isTold === true) {
       this.#alerted.add(task);
-      this.#alertedAtMs.set(task, this.#world.nowMs);
+      this.#alertedAtMs.set(task, this.world.nowMs);
     }
     if (event.type === 'ExecutionSucceeded' || event.type === 'TaskUpdated') this.#alerted.delete(task);
     if (['TaskUpdated', 'TaskResumed', 'ExecutionSucceeded'].includes(event.type))
@@ -62,8 +54,6 @@ export class AlertChecker implements InvariantChecker {
     const block = this.#blocks.get(task);
     if (block !== undefined && mayEndBlock(task, event)) block.latestMs = null;
   }
-
-  afterDecision(): void {}
 
   #onChecked(task: ModelTask, { run, upstream }: UpstreamChecked, atMs: number): void {
     if (task.runs.get(run)?.trigger !== 'schedule') return;
@@ -85,7 +75,7 @@ export class AlertChecker implements InvariantChecker {
     check(!this.#alerted.has(task), 'twice without a success');
     const { earliestMs = atMs } = this.#blocks.get(task) ?? {};
     check(atMs - earliestMs >= HOUR_MS - CONCURRENT_MS, `although it is blocked only since ${formatTime(earliestMs)}`);
-    const blocker = this.#model.holderOf(upstream?.key);
+    const blocker = this.model.holderOf(upstream?.key);
     const hasBlockerAlerted =
       blocker !== undefined &&
       this.#alerted.has(blocker) &&
@@ -105,7 +95,7 @@ export class AlertChecker implements InvariantChecker {
 
   /** A task that is created again takes over the alert of its key, which only the state shows. */
   #isTold({ taskId }: ModelTask): boolean {
-    return this.#world.committed.task(taskId)?.failureTold === true;
+    return this.world.committed.task(taskId)?.failureTold === true;
   }
 
   listObligations(): readonly Obligation[] {
@@ -117,25 +107,25 @@ export class AlertChecker implements InvariantChecker {
         extraMs: DELIVERY_MS_MAX,
       }),
     );
-    const owed = this.#model.live.flatMap((task): readonly Obligation[] => {
+    const owed = this.model.live.flatMap((task): readonly Obligation[] => {
       const text = this.#findOwedAlert(task);
-      return text === null ? [] : [{ rule, text, extraMs: findGraceMs(this.#model, task, this.#world.nowMs) }];
+      return text === null ? [] : [{ rule, text, extraMs: findGraceMs(this.model, task, this.world.nowMs) }];
     });
     return [...unsent, ...owed];
   }
 
   #findOwedAlert(task: ModelTask): string | null {
-    const { nowMs } = this.#world;
+    const { nowMs } = this.world;
     const runs = task.state === 'scheduled' ? listGatedRuns(task).filter(({ trigger }) => trigger === 'schedule') : [];
     const keys = (task.definition.after ?? []).filter((key) =>
-      runs.some((run) => ['blocked', 'held'].includes(findStanding(this.#model, { task, run }, key, nowMs))),
+      runs.some((run) => ['blocked', 'held'].includes(findStanding(this.model, { task, run }, key, nowMs))),
     );
     if (keys.length === 0) return null;
     const latestMs = this.#blocks.get(task)?.latestMs ?? null;
     if (latestMs === null) return `${formatTask(task)} is blocked by ${keys}, and its hour does not start`;
     const sinceMs = Math.max(latestMs, this.#changedAtMs.get(task) ?? 0);
     if (nowMs < sinceMs + HOUR_MS + ALERT_DELAY_MS_MAX || urlOf(task) === null || this.#isTold(task)) return null;
-    const key = keys.find((one) => !this.#isReportedBy(this.#model.holderOf(one), task));
+    const key = keys.find((one) => !this.#isReportedBy(this.model.holderOf(one), task));
     if (key === undefined) this.counts.silentBlocks += 1;
     return key === undefined
       ? null
@@ -147,7 +137,7 @@ export class AlertChecker implements InvariantChecker {
     const isBlocked =
       blocker.state === 'scheduled' && blocker.definition.after !== undefined && this.#blocks.has(blocker);
     // The blocker's alert stands until it succeeds, even if it is updated.
-    const hasAlerted = this.#isTold(blocker) || this.#world.committed.task(blocker.taskId)?.recoveryOwed === true;
+    const hasAlerted = this.#isTold(blocker) || this.world.committed.task(blocker.taskId)?.recoveryOwed === true;
     return isBlocked || (hasAlerted && urlOf(blocker) === urlOf(task));
   }
 }

@@ -1,8 +1,7 @@
 import type { DueTimesSkipped, ExecutionOpened, TaskEvent } from '../../../../src/tasks/evolve/event.ts';
 import type { UpstreamRun } from '../../../../src/tasks/execution.ts';
 import { assertRule } from '../../checks/rule.ts';
-import type { NodeWorld } from '../node-world.ts';
-import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import { type AppliedDecision, InvariantChecker, type Obligation } from './link-checker.ts';
 import { findGraceMs, isBad, listStandings, mayBeBlocked } from './matching.ts';
 import { isDayOff, nextOccurrence, restrictionsOf } from './schedule-times.ts';
 import {
@@ -17,24 +16,16 @@ import {
   listScheduledRuns,
   type ModelRun,
   type ModelTask,
-  type TaskModel,
 } from './task-model.ts';
 
 /** Checks how a dependent task consumes its overdue due times (U1 and U7). */
-export class CatchUpChecker implements InvariantChecker {
+export class CatchUpChecker extends InvariantChecker {
   readonly counts = { lateOpenings: 0, skippedSpans: 0, skipsAfterJobPause: 0 };
-  readonly #world: NodeWorld;
-  readonly #model: TaskModel;
   /** The waiting runs that have found their upstream runs, or have been blocked. */
   readonly #settled = new Set<ModelRun>();
 
-  constructor(world: NodeWorld, model: TaskModel) {
-    this.#world = world;
-    this.#model = model;
-  }
-
   beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
-    const task = this.#model.taskOf(event);
+    const task = this.model.taskOf(event);
     if (task === undefined) return;
     const run = event.type === 'UpstreamChecked' && isSettled(event.upstream) ? task.runs.get(event.run) : undefined;
     if (run !== undefined) this.#settled.add(run);
@@ -44,15 +35,13 @@ export class CatchUpChecker implements InvariantChecker {
     if (event.type === 'DueTimesSkipped') this.#checkOwnMisfire(task, event, decision);
   }
 
-  afterDecision(): void {}
-
   /** Whether the task's own policies decide about a due time, although it inherits its schedule. */
   #isOwnMatter(task: ModelTask, dueAtMs: number, atMs: number): boolean {
     const { definition, schedule } = task;
-    const soonestMs = (this.#model.planner.offUntilMs(schedule, atMs) ?? atMs) + CONCURRENT_MS;
+    const soonestMs = (this.model.planner.offUntilMs(schedule, atMs) ?? atMs) + CONCURRENT_MS;
     return (
-      this.#model.isJobPaused(task) ||
-      (definition.jobType !== undefined && dueAtMs < this.#model.jobsResumedAtMs) ||
+      this.model.isJobPaused(task) ||
+      (definition.jobType !== undefined && dueAtMs < this.model.jobsResumedAtMs) ||
       dueAtMs + (definition.giveUpAfterMs ?? Infinity) <= soonestMs ||
       (restrictionsOf(schedule).endsAtMs ?? Infinity) < soonestMs
     );
@@ -81,7 +70,7 @@ export class CatchUpChecker implements InvariantChecker {
       'Inherited Schedule Is Equal',
       () => `${formatTask(task)} applies its own misfire policy from ${formatTime(fromMs)}`,
     );
-    const isAfterPause = task.definition.jobType !== undefined && fromMs < this.#model.jobsResumedAtMs;
+    const isAfterPause = task.definition.jobType !== undefined && fromMs < this.model.jobsResumedAtMs;
     if (isAfterPause && !events.some(({ type }) => type === 'ExecutionFailed')) this.counts.skipsAfterJobPause += 1;
   }
 
@@ -98,30 +87,30 @@ export class CatchUpChecker implements InvariantChecker {
     for (const nominalMs of listNominalTimes(occurrences).slice(1)) {
       const { dueAtMs } = nextOccurrence(task.schedule, nominalMs - 1);
       const wait = { task, run: { trigger: 'schedule', nominalMs, dueAtMs, recorded: [] } } as const;
-      const standings = listStandings(this.#model, wait, atMs);
+      const standings = listStandings(this.model, wait, atMs);
       check(mayBeBlocked(standings), `although ${formatTime(nominalMs)} stands at [${standings}]`);
     }
   }
 
   listObligations(): readonly Obligation[] {
-    const { nowMs } = this.#world;
-    return this.#model.live
+    const { nowMs } = this.world;
+    return this.model.live
       .filter((task) => task.state === 'scheduled' && task.definition.after !== undefined && this.#mustAdvance(task))
       .map((task) => ({
         rule: 'One Run A Due Time',
         text: `${formatTask(task)} neither opens nor skips its due time ${formatTime(task.nextAtMs ?? 0)}`,
-        extraMs: findGraceMs(this.#model, task, nowMs),
+        extraMs: findGraceMs(this.model, task, nowMs),
       }));
   }
 
   #mustAdvance(task: ModelTask): boolean {
-    const { nowMs } = this.#world;
+    const { nowMs } = this.world;
     const next = findNextOccurrence(task);
-    if (next === undefined || next.dueAtMs > nowMs - CONCURRENT_MS || this.#model.isJobPaused(task)) return false;
+    if (next === undefined || next.dueAtMs > nowMs - CONCURRENT_MS || this.model.isJobPaused(task)) return false;
     if (isDayOff(task.schedule, nowMs)) return false;
     const newest = findNewestWaitingRun(task);
     if (!inheritsSchedule(task) || newest === undefined) return true;
-    const upstreams = (task.definition.after ?? []).flatMap((key) => this.#model.holderOf(key) ?? []);
+    const upstreams = (task.definition.after ?? []).flatMap((key) => this.model.holderOf(key) ?? []);
     return !upstreams.some((upstream) => isUndecided(upstream, newest.nominalMs));
   }
 }

@@ -22,15 +22,23 @@ export interface Obligation {
   readonly extraMs?: number;
 }
 
-export interface InvariantChecker {
-  readonly counts: Readonly<Record<string, number>>;
+export abstract class InvariantChecker {
+  abstract readonly counts: Readonly<Record<string, number>>;
+  protected readonly world: NodeWorld;
+  protected readonly model: TaskModel;
+
+  constructor(world: NodeWorld, model: TaskModel) {
+    this.world = world;
+    this.model = model;
+  }
+
   /** Called before the model has the event. */
-  beforeEvent(event: TaskEvent, decision: AppliedDecision): void;
-  afterDecision(decision: AppliedDecision): void;
-  listObligations(): readonly Obligation[];
+  abstract beforeEvent(event: TaskEvent, decision: AppliedDecision): void;
+  afterDecision(_decision: AppliedDecision): void {}
+  abstract listObligations(): readonly Obligation[];
 }
 
-/** Feeds the committed decisions to the model and to the checkers of the invariants U1 to U8. */
+/** Feeds the committed decisions to the model and to the checkers of the invariants in decision 0045. */
 export class LinkChecker {
   readonly model = new TaskModel();
   readonly #checkers: readonly InvariantChecker[];
@@ -60,6 +68,7 @@ export class LinkChecker {
       for (const checker of this.#checkers) checker.beforeEvent(event, decision);
       this.model.apply(event, decision.atMs);
     }
+    this.model.linkSteps(decision.events);
     for (const checker of this.#checkers) checker.afterDecision(decision);
   }
 }

@@ -18,7 +18,7 @@ import {
 
 export interface Wait {
   readonly task: ModelTask;
-  readonly run: Pick<ModelRun, 'trigger' | 'nominalMs' | 'dueAtMs' | 'recorded'>;
+  readonly run: Pick<ModelRun, 'trigger' | 'nominalMs' | 'dueAtMs' | 'recorded'> & Partial<Pick<ModelRun, 'chain' | 'peers'>>;
 }
 
 /** A waiting run and one of its upstream tasks, whose occurrences count up to `throughMs`. */
@@ -40,6 +40,13 @@ export const MISSING_KEY_GRACE_MS = 10_000;
 
 export const isBad = ({ state }: UpstreamRun): boolean => state === 'failed' || state === 'missed';
 
+/** A trial has no due time, so it matches a task outside its chain as if it had a schedule of its own. */
+const needsSameTime = ({ task, run }: Wait): boolean => inheritsSchedule(task) && run.chain !== 'trial';
+
+/** The run of a trial stands in only for another trial (U11). */
+const isStandInFor = ({ run }: Wait, manual: ModelRun): boolean =>
+  run.trigger !== 'backfill' && !manual.hasOwnBody && (manual.chain !== 'trial' || run.chain === 'trial');
+
 /** Returns one link, or two if the rules leave open whether the moved time of the run counts. */
 function listLinks(wait: Wait, upstream: ModelTask): readonly Link[] {
   const { task, run } = wait;
@@ -54,8 +61,8 @@ function listLinks(wait: Wait, upstream: ModelTask): readonly Link[] {
 }
 
 /** For a task with its own schedule, an upstream occurrence also counts if a move has brought it forward. */
-const counts = ({ task, throughMs }: Link, occurrence: Occurrence): boolean =>
-  occurrence.nominalMs <= throughMs || (!inheritsSchedule(task) && movedMsOf(occurrence) <= throughMs);
+const counts = (link: Link, occurrence: Occurrence): boolean =>
+  occurrence.nominalMs <= link.throughMs || (!needsSameTime(link) && movedMsOf(occurrence) <= link.throughMs);
 
 /** The nominal time of the newest occurrence that counts, and that has a scheduled run or was skipped. Otherwise 0. */
 function findNewestOccurrenceMs(link: Link): number {
@@ -83,12 +90,14 @@ export const hasMatchingSuccess = (model: TaskModel, wait: Wait, key: string, at
 
 function mayBeSatisfiedBy(link: Link, atMs: number): boolean {
   const { task, run, upstream, throughMs } = link;
-  const wantedMs = inheritsSchedule(task) ? throughMs : findNewestOccurrenceMs(link);
+  const peer = run.peers?.get(upstream);
+  if (peer !== undefined) return peer.state === 'succeeded';
+  const wantedMs = needsSameTime(link) ? throughMs : findNewestOccurrenceMs(link);
   const isUnused = hasUnusedDueTime(link);
   return listRuns(upstream).some((one) => {
     if (one.state !== 'succeeded') return false;
     if (one.trigger === 'manual')
-      return run.trigger !== 'backfill' && !one.hasOwnBody && one.dueAtMs >= findStandInSinceMs(link, wantedMs);
+      return isStandInFor(link, one) && one.dueAtMs >= findStandInSinceMs(link, wantedMs);
     if (counts(link, one)) return one.nominalMs >= wantedMs && (one.nominalMs === throughMs || !isUnused);
     return !inheritsSchedule(task) && run.trigger !== 'backfill' && mayStandIn(link, one, atMs);
   });
@@ -107,11 +116,22 @@ export function findStanding(model: TaskModel, wait: Wait, key: string, nowMs: n
   const mayBeSatisfied = (): boolean => hasMatchingSuccess(model, wait, key, nowMs);
   const upstream = model.holderOf(key) ?? model.completedHolderOf(key);
   if (upstream === undefined) return mayBeSatisfied() ? 'unclear' : 'missing';
+  if (wait.run.chain === 'trial') return findTrialStanding(model, wait, upstream);
   const [first = 'unclear', other = first] = listLinks(wait, upstream).map((link) => {
     const standing = findLinkStanding(model, link, mayBeSatisfied);
     return upstream.state === 'completed' ? applyCompletion(link, standing) : standing;
   });
   return first === other ? first : 'unclear';
+}
+
+/** Which run of a task outside the chain is the latest depends on when the leader has looked. */
+function findTrialStanding(model: TaskModel, { run }: Wait, upstream: ModelTask): Standing {
+  const peer = run.peers?.get(upstream);
+  if (peer === undefined || peer.isPruned || upstream.state === 'completed') return 'unclear';
+  if (peer.state === 'succeeded') return 'succeeded';
+  if (!isOpen(peer)) return 'blocked';
+  const isPaused = upstream.state === 'paused' || model.isJobPaused(upstream);
+  return isPaused && peer.state !== 'claimed' ? 'held' : 'in_progress';
 }
 
 /** The last run of a completed task counts for one more due time, and a failure can still be repaired. */
@@ -130,7 +150,7 @@ function findLinkStanding(model: TaskModel, link: Link, mayBeSatisfied: () => bo
   const wantedMs = inheritsSchedule(task) || isUnused ? throughMs : findNewestOccurrenceMs(link);
   const sinceMs = findStandInSinceMs(link, wantedMs);
   const isManualStandIn = (one: ModelRun): boolean =>
-    run.trigger === 'schedule' && one.trigger === 'manual' && !one.hasOwnBody && one.dueAtMs >= sinceMs;
+    one.trigger === 'manual' && isStandInFor(link, one) && one.dueAtMs >= sinceMs;
   if (runs.slice(-REMEMBERED_RUNS).some((one) => one.state === 'succeeded' && !one.isPruned && isManualStandIn(one)))
     return 'succeeded';
   // After an edit, a backfill can ask for a time that was no occurrence when it passed.
@@ -143,6 +163,8 @@ function findLinkStanding(model: TaskModel, link: Link, mayBeSatisfied: () => bo
   if (mayBeSatisfied()) return 'unclear';
   const active = matching.find((one) => isOpen(one) && !(one.state === 'gated' && one.recorded.some(isBad)));
   if (active !== undefined) return classifyActiveRun(model, upstream, active);
+  // A blocked run still shows its old cause when the repair of its blocker starts, so a repair waits for it.
+  if (run.chain === 'repair' && matching.some(isOpen)) return 'unclear';
   if (isUnused && upstream.state === 'scheduled') {
     const willRun = !inheritsSchedule(task) || nextOccurrence(upstream.schedule, wantedMs - 1).nominalMs === wantedMs;
     if (!willRun) return 'unclear';

@@ -7,8 +7,7 @@ import type {
 } from '../../../../src/tasks/evolve/event.ts';
 import type { DueSpan } from '../../../../src/tasks/task.ts';
 import { assertRule } from '../../checks/rule.ts';
-import type { NodeWorld } from '../node-world.ts';
-import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import { type AppliedDecision, InvariantChecker, type Obligation } from './link-checker.ts';
 import { findGraceMs } from './matching.ts';
 import { isDayOff, nextDueMs, restrictionsOf } from './schedule-times.ts';
 import {
@@ -16,6 +15,7 @@ import {
   formatRun,
   formatTask,
   formatTime,
+  hasOpenChainRun,
   inheritsSchedule,
   LATE_MS,
   listGatedRuns,
@@ -23,13 +23,13 @@ import {
   type ModelRun,
   type ModelTask,
   QUEUED_LATE_MS,
-  type TaskModel,
+  trackUntil,
 } from './task-model.ts';
 
 const RULE = 'Linked Task Keeps Its Policies';
 
 /** Checks that `after` only adds a wait: misfire, days off, `ends_at`, deadlines and job pauses apply as to any task. */
-export class PolicyChecker implements InvariantChecker {
+export class PolicyChecker extends InvariantChecker {
   readonly counts = {
     changedByCalendar: 0,
     postponedByDaysOff: 0,
@@ -39,19 +39,13 @@ export class PolicyChecker implements InvariantChecker {
     endedByEndsAt: 0,
     endedByMaxRuns: 0,
   };
-  readonly #world: NodeWorld;
-  readonly #model: TaskModel;
   readonly #jobPausedSinceMs = new Map<ModelTask, number>();
+  readonly #chainOpenUntilMs = new Map<ModelTask, number>();
   readonly #lastJobPauses = new Map<ModelTask, DueSpan>();
-
-  constructor(world: NodeWorld, model: TaskModel) {
-    this.#world = world;
-    this.#model = model;
-  }
 
   beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
     const { events, atMs } = decision;
-    const task = this.#model.taskOf(event);
+    const task = this.model.taskOf(event);
     if (task?.definition.after === undefined) return;
     if (event.type === 'RunPutOff') this.counts.postponedByDaysOff += 1;
     if (event.type === 'ExecutionOpened') this.#countNextDueTime(task, event);
@@ -67,10 +61,11 @@ export class PolicyChecker implements InvariantChecker {
     if (event.type === 'ExecutionFailed' && event.error === 'given_up') this.#checkExpiry(task, run, event, atMs);
   }
 
-  afterDecision({ atMs }: AppliedDecision): void {
-    for (const task of this.#model.live) {
+  override afterDecision({ atMs }: AppliedDecision): void {
+    for (const task of this.model.live) {
+      trackUntil(this.#chainOpenUntilMs, task, hasOpenChainRun(task), this.world.nowMs);
       const fromMs = this.#jobPausedSinceMs.get(task) ?? atMs;
-      if (this.#model.isJobPaused(task)) this.#jobPausedSinceMs.set(task, fromMs);
+      if (this.model.isJobPaused(task)) this.#jobPausedSinceMs.set(task, fromMs);
       else if (this.#jobPausedSinceMs.delete(task) && task.definition.jobType !== undefined)
         this.#lastJobPauses.set(task, { fromMs, throughMs: atMs });
     }
@@ -85,7 +80,7 @@ export class PolicyChecker implements InvariantChecker {
 
   /** Whether a run for this time was certainly late when the last outage ended. */
   #wasMissed(dueAtMs: number): boolean {
-    return dueAtMs < (this.#model.outages.at(-1)?.throughMs ?? 0) - LATE_MS - CONCURRENT_MS;
+    return dueAtMs < (this.model.outages.at(-1)?.throughMs ?? 0) - LATE_MS - CONCURRENT_MS;
   }
 
   /** Checks what holds both for a due time and for a released run that has been ready since `readyAtMs`. */
@@ -121,8 +116,11 @@ export class PolicyChecker implements InvariantChecker {
     const successes = this.#listSuccesses(upstream);
     const earliestMs = Math.max(run.dueAtMs, ...successes.map((one) => one?.success?.endedAtMs ?? 0));
     const recordedMs = Math.max(run.dueAtMs, ...successes.map((one) => one?.success?.recordedAtMs ?? atMs));
-    // The deadline excuses the wait of `overlap: queue`, a pause of the task, and a key that an update has removed.
-    const latestMs = task.definition.overlap === 'queue' || task.editedAtMs > recordedMs ? atMs : recordedMs;
+    // The deadline excuses a wait for an earlier run (U12), a pause of the task, and a key that an update has removed.
+    const { overlap } = task.definition;
+    const hasMetChain = (this.#chainOpenUntilMs.get(task) ?? 0) >= recordedMs;
+    const mayBeQueued = overlap === 'queue' || (overlap === 'skip' && hasMetChain);
+    const latestMs = mayBeQueued || task.editedAtMs > recordedMs ? atMs : recordedMs;
     const statedMs = readyAtMs ?? atMs;
     assertRule(
       Math.min(earliestMs, atMs) - CONCURRENT_MS <= statedMs && statedMs <= latestMs + CONCURRENT_MS,
@@ -133,7 +131,7 @@ export class PolicyChecker implements InvariantChecker {
 
   /** An item is undefined if only the ledger knew of the success. */
   #listSuccesses(upstream: UpstreamChecked['upstream']): readonly (ModelRun | undefined)[] {
-    return upstream.map(({ taskId, run = 0 }) => this.#model.all.find((one) => one.taskId === taskId)?.runs.get(run));
+    return upstream.map(({ taskId, run = 0 }) => this.model.all.find((one) => one.taskId === taskId)?.runs.get(run));
   }
 
   #checkStart(task: ModelTask, run: ModelRun, atMs: number): void {
@@ -151,7 +149,7 @@ export class PolicyChecker implements InvariantChecker {
   #checkExpiry(task: ModelTask, run: ModelRun, { excerpt }: ExecutionFailed, atMs: number): void {
     const { startWithinMs = Infinity, giveUpAfterMs = Infinity } = task.definition;
     // A run that would expire before the days off end fails at once.
-    const soonestMs = this.#model.planner.offUntilMs(task.schedule, atMs) ?? atMs;
+    const soonestMs = this.model.planner.offUntilMs(task.schedule, atMs) ?? atMs;
     const hasExpired = soonestMs >= run.dueAtMs + giveUpAfterMs - CONCURRENT_MS;
     const isSatisfied = run.recorded.length > 0 && run.recorded.every(({ state }) => state === 'succeeded');
     const endsMs = this.#listSuccesses(run.recorded).map((one) => one?.success?.endedAtMs ?? 0);
@@ -159,16 +157,16 @@ export class PolicyChecker implements InvariantChecker {
     const isTooLate = atMs >= readyAtMs + startWithinMs - CONCURRENT_MS;
     assertRule(hasExpired || isTooLate, RULE, () => `${formatRun(task, run)} is given up too early: ${excerpt}`);
     this.counts[hasExpired ? 'expiredRuns' : 'missedStartDeadlines'] += 1;
-    if (hasExpired && this.#model.isJobPaused(task)) this.counts.expiredInJobPause += 1;
+    if (hasExpired && this.model.isJobPaused(task)) this.counts.expiredInJobPause += 1;
   }
 
   listObligations(): readonly Obligation[] {
-    const tasks = this.#model.live.filter(({ state, definition }) => state === 'scheduled' && definition.after);
+    const tasks = this.model.live.filter(({ state, definition }) => state === 'scheduled' && definition.after);
     return tasks.flatMap((task) => this.#listExpiries(task));
   }
 
   #listExpiries(task: ModelTask): readonly Obligation[] {
-    const { nowMs } = this.#world;
+    const { nowMs } = this.world;
     const expiredThroughMs = nowMs - (task.definition.giveUpAfterMs ?? Infinity);
     // As for any task, a run in the queue of a limit only expires at its turn.
     const isQueued = (run: ModelRun): boolean =>
@@ -181,6 +179,6 @@ export class PolicyChecker implements InvariantChecker {
     const isOverdue = task.nextAtMs !== null && task.nextAtMs < expiredThroughMs;
     if (isOverdue && nextDueMs(task.schedule, expiredThroughMs) > nowMs)
       texts.push(`${formatTask(task)} does not give up its due time ${formatTime(task.nextAtMs ?? 0)}`);
-    return texts.map((text) => ({ rule: RULE, text, extraMs: findGraceMs(this.#model, task, nowMs) }));
+    return texts.map((text) => ({ rule: RULE, text, extraMs: findGraceMs(this.model, task, nowMs) }));
   }
 }

@@ -1,13 +1,13 @@
 import type { DueTimesSkipped, TaskEvent, UpstreamChecked } from '../../../../src/tasks/evolve/event.ts';
 import { readLedger } from '../../../../src/tasks/ledger/ledger.ts';
 import { assertRule } from '../../checks/rule.ts';
-import type { NodeWorld } from '../node-world.ts';
-import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import { type AppliedDecision, InvariantChecker, type Obligation } from './link-checker.ts';
 import { findGraceMs, hasMatchingSuccess, listStandings, MISSING_KEY_GRACE_MS, mayBeBlocked } from './matching.ts';
 import { movedMsOf, nextDueMs, nextOccurrence } from './schedule-times.ts';
 import {
   CONCURRENT_MS,
   formatRun,
+  hasOpenChainRun,
   inheritsSchedule,
   isOpen,
   LATE_MS,
@@ -17,7 +17,7 @@ import {
   type ModelRun,
   type ModelTask,
   QUEUED_LATE_MS,
-  type TaskModel,
+  trackUntil,
 } from './task-model.ts';
 
 interface Wait {
@@ -26,7 +26,7 @@ interface Wait {
 }
 
 /** Checks when a waiting run starts, and when it ends without a start (U2 to U5). */
-export class ReleaseChecker implements InvariantChecker {
+export class ReleaseChecker extends InvariantChecker {
   readonly counts = {
     opened: 0,
     released: 0,
@@ -40,8 +40,6 @@ export class ReleaseChecker implements InvariantChecker {
     movedMatches: 0,
     broughtForwardMatches: 0,
   };
-  readonly #world: NodeWorld;
-  readonly #model: TaskModel;
   /** Until when an upstream task may have blocked each run. Infinity while it still may. */
   readonly #blockedUntilMs = new Map<ModelRun, number>();
   /** Likewise, until when each task had a run that had started. */
@@ -51,13 +49,8 @@ export class ReleaseChecker implements InvariantChecker {
   /** The entry and the matching runs of each task's last release. */
   readonly #lastReleases = new Map<ModelTask, string>();
 
-  constructor(world: NodeWorld, model: TaskModel) {
-    this.#world = world;
-    this.#model = model;
-  }
-
   beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
-    const task = this.#model.taskOf(event);
+    const task = this.model.taskOf(event);
     if (task === undefined) return;
     if (event.type === 'ExecutionOpened') this.counts.opened += 1;
     if (event.type === 'ExecutionClaimed')
@@ -102,7 +95,7 @@ export class ReleaseChecker implements InvariantChecker {
         () => `${label} had recorded ${JSON.stringify(before)}, and now records ${JSON.stringify(item)}`,
       );
       assertRule(
-        isSuccess ? before !== undefined || hasMatchingSuccess(this.#model, wait, key, atMs) : !isReleased,
+        isSuccess ? before !== undefined || hasMatchingSuccess(this.model, wait, key, atMs) : !isReleased,
         'Starts After Its Upstream',
         () =>
           `${label} has no matching success of ${key}, and ${isReleased ? 'is released with' : 'records'} ${JSON.stringify(item)}`,
@@ -126,7 +119,7 @@ export class ReleaseChecker implements InvariantChecker {
     if (run.dueAtMs > movedMs) this.counts.jitteredReleases += 1;
     if (run.trigger !== 'schedule' || inheritsSchedule(task)) return;
     for (const { key, run: number = 0 } of upstream) {
-      const source = this.#model.holderOf(key);
+      const source = this.model.holderOf(key);
       const matched = source?.runs.get(number);
       if (source === undefined || matched?.trigger !== 'schedule') continue;
       const isNewestByNominalTime =
@@ -155,8 +148,8 @@ export class ReleaseChecker implements InvariantChecker {
 
   /** Whether the upstream ledger has only counted the successes around the run, so that its match may be unknown. */
   #hasOnlyCounts(key: string, { nominalMs }: ModelRun): boolean {
-    const { committed } = this.#world;
-    const upstream = this.#model.holderOf(key) ?? this.#model.completedHolderOf(key);
+    const { committed } = this.world;
+    const upstream = this.model.holderOf(key) ?? this.model.completedHolderOf(key);
     const stored = upstream && committed.task(upstream.taskId);
     if (upstream === undefined || stored === undefined) return false;
     const { spans } = readLedger(stored, committed.ledgerPages(stored));
@@ -218,7 +211,7 @@ export class ReleaseChecker implements InvariantChecker {
       assertRule(
         (this.#blockedUntilMs.get(run) ?? 0) >= atMs - CONCURRENT_MS,
         'Skipped Only If Blocked',
-        () => `${label}, although its upstream tasks stand at [${listStandings(this.#model, { task, run }, atMs)}]`,
+        () => `${label}, although its upstream tasks stand at [${listStandings(this.model, { task, run }, atMs)}]`,
       );
     } else if (reason === 'overlap') {
       this.counts.overlapSkips += 1;
@@ -228,13 +221,13 @@ export class ReleaseChecker implements InvariantChecker {
     } else assertRule(reason === 'changed' && after === undefined, 'Satisfied Is Released', () => label);
   }
 
-  afterDecision({ atMs, events }: AppliedDecision): void {
-    const { nowMs } = this.#world;
+  override afterDecision({ atMs, events }: AppliedDecision): void {
+    const { nowMs } = this.world;
     for (const event of events.filter(isRelease)) {
-      const task = this.#model.taskOf(event);
+      const task = this.model.taskOf(event);
       if (task !== undefined) this.#checkNoneOutlasts(task, task.runs.get(event.run), atMs);
     }
-    for (const task of this.#model.live) {
+    for (const task of this.model.live) {
       trackUntil(this.#busyUntilMs, task, isBusy(task), nowMs);
       const { after } = task.definition;
       this.#trackKeys(task, atMs);
@@ -242,7 +235,7 @@ export class ReleaseChecker implements InvariantChecker {
         events.some((event) => this.#mayAffect(event, task, one)),
       )) {
         assertRule(after !== undefined, 'Satisfied Is Released', () => `${formatRun(task, run)} waits without "after"`);
-        const standings = listStandings(this.#model, { task, run }, nowMs);
+        const standings = listStandings(this.model, { task, run }, nowMs);
         trackUntil(this.#blockedUntilMs, run, mayBeBlocked(standings), nowMs);
       }
       const preclaimed = listRuns(task).find(
@@ -255,7 +248,7 @@ export class ReleaseChecker implements InvariantChecker {
 
   /** Whether the event may change what the upstream tasks mean for a waiting run. A catch-up has many of both. */
   #mayAffect(event: TaskEvent, task: ModelTask, { run }: ModelRun): boolean {
-    const subject = this.#model.taskOf(event);
+    const subject = this.model.taskOf(event);
     if (subject === undefined) return event.type === 'JobPausesSet' || event.type === 'CalendarSet';
     if (event.type.startsWith('Task')) return true;
     if (subject === task) return ('run' in event && event.run === run) || task.nextAtMs === null;
@@ -263,7 +256,7 @@ export class ReleaseChecker implements InvariantChecker {
   }
 
   #trackKeys(task: ModelTask, atMs: number): void {
-    const isKeyless = task.definition.after?.some((key) => this.#model.holderOf(key) === undefined) === true;
+    const isKeyless = task.definition.after?.some((key) => this.model.holderOf(key) === undefined) === true;
     const last = this.#keyless.get(task);
     if (last !== undefined && last.untilMs >= atMs - CONCURRENT_MS)
       last.untilMs = isKeyless ? Number.POSITIVE_INFINITY : Math.min(last.untilMs, atMs);
@@ -271,9 +264,9 @@ export class ReleaseChecker implements InvariantChecker {
   }
 
   listObligations(): readonly Obligation[] {
-    const tasks = this.#model.live.filter(({ state }) => state === 'scheduled');
+    const tasks = this.model.live.filter(({ state }) => state === 'scheduled');
     return tasks.flatMap((task) => {
-      const extraMs = findGraceMs(this.#model, task, this.#world.nowMs);
+      const extraMs = findGraceMs(this.model, task, this.world.nowMs);
       const obligations = listGatedRuns(task).flatMap((run) => this.#findObligation({ task, run }) ?? []);
       return obligations.map((obligation) => ({ ...obligation, extraMs }));
     });
@@ -282,16 +275,16 @@ export class ReleaseChecker implements InvariantChecker {
   #findObligation(wait: Wait): Obligation | null {
     const { task, run } = wait;
     const label = formatRun(task, run);
-    const standings = listStandings(this.#model, wait, this.#world.nowMs);
+    const standings = listStandings(this.model, wait, this.world.nowMs);
     // A backfill run takes turns with the scheduled ones, so it also waits for one that is released and has not started.
     const hasReleasedRun = listRuns(task).some((one) => isOpen(one) && one.state !== 'gated');
-    const isBehind = run.trigger === 'backfill' ? hasReleasedRun : run.trigger === 'schedule' && isBusy(task);
-    const isHeld = task.definition.overlap === 'queue' && isBehind;
+    const isBehind = run.trigger === 'schedule' ? isBusy(task) : hasReleasedRun;
+    const isHeld = isBehind && takesTurns(wait);
     if (standings.every((one) => one === 'succeeded') && !isHeld)
       return { rule: 'Satisfied Is Released', text: `${label} has all its successes, and still waits` };
     if (standings.includes('missing'))
       return { rule: 'No Chain Stops Silently', text: `${label} waits for a task that is gone` };
-    if (standings.includes('blocked') && (run.trigger === 'backfill' || hasLaterRun(wait)))
+    if (standings.includes('blocked') && (run.trigger !== 'schedule' || hasLaterRun(wait)))
       return { rule: 'Skipped Only If Blocked', text: `${label} is blocked, and outlasts a later due time` };
     return null;
   }
@@ -311,13 +304,15 @@ function isSupersedable({ task, run }: Wait, atMs: number): boolean {
   return overlap !== 'allow' || (misfire !== 'all' && waitedMs > (limit === undefined ? QUEUED_LATE_MS : LATE_MS));
 }
 
+/** A trial's run overlaps no other. With `overlap: skip`, a scheduled run waits for a trial or a repair (U12). */
+function takesTurns({ task, run }: Wait): boolean {
+  const { overlap } = task.definition;
+  if (run.chain === 'trial') return overlap !== 'allow';
+  return overlap === 'queue' || (overlap === 'skip' && run.trigger === 'schedule' && hasOpenChainRun(task));
+}
+
 const isBusy = (task: ModelTask): boolean =>
   listRuns(task).some((run) => isOpen(run) && run.state !== 'gated' && !isUnstarted(run));
 
 const hasLaterRun = ({ task, run }: Wait): boolean =>
   listRuns(task).some(({ trigger, dueAtMs }) => trigger === 'schedule' && dueAtMs > run.dueAtMs);
-
-/** Records until when a condition has held for the subject. */
-function trackUntil<Subject>(untilMs: Map<Subject, number>, subject: Subject, holds: boolean, nowMs: number): void {
-  untilMs.set(subject, holds ? Number.POSITIVE_INFINITY : Math.min(untilMs.get(subject) ?? 0, nowMs));
-}

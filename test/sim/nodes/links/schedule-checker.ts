@@ -2,8 +2,7 @@ import type { TaskEvent } from '../../../../src/tasks/evolve/event.ts';
 import { clipSpan, readLedger } from '../../../../src/tasks/ledger/ledger.ts';
 import type { TaskDefinition } from '../../../../src/tasks/task.ts';
 import { assertRule } from '../../checks/rule.ts';
-import type { NodeWorld } from '../node-world.ts';
-import type { AppliedDecision, InvariantChecker, Obligation } from './link-checker.ts';
+import { type AppliedDecision, InvariantChecker, type Obligation } from './link-checker.ts';
 import { formatTimes, nextDueMs, restrictionsOf, toOccurrence } from './schedule-times.ts';
 import {
   CONCURRENT_MS,
@@ -16,7 +15,6 @@ import {
   listRuns,
   listScheduledRuns,
   type ModelTask,
-  type TaskModel,
 } from './task-model.ts';
 
 /** After this many conflicts, the schedule of an upstream task changes alone, and the monitor updates the others. */
@@ -32,10 +30,8 @@ interface Inheritance {
  * Checks the due times of dependent tasks, the links and the inherited schedules (U1, U6 and U7). `DueTimeChecker`
  * checks in addition that each opened run has the due time that follows from the previous one.
  */
-export class ScheduleChecker implements InvariantChecker {
+export class ScheduleChecker extends InvariantChecker {
   readonly counts = { inheritedUpdates: 0, lateInheritedUpdates: 0 };
-  readonly #world: NodeWorld;
-  readonly #model: TaskModel;
   readonly #inheritances = new Map<ModelTask, Inheritance>();
   /** The skipped nominal times that `CatchUpChecker` has judged, and the long overdue ones that an edit has dropped. */
   readonly #excusedMs = new Map<ModelTask, readonly number[]>();
@@ -43,14 +39,9 @@ export class ScheduleChecker implements InvariantChecker {
   readonly #relinks = new Map<ModelTask, AppliedDecision>();
   readonly #resumedAtMs = new Map<ModelTask, number>();
 
-  constructor(world: NodeWorld, model: TaskModel) {
-    this.#world = world;
-    this.#model = model;
-  }
-
   beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
     const { atMs, by } = decision;
-    const task = this.#model.taskOf(event);
+    const task = this.model.taskOf(event);
     if (task === undefined) return;
     if (relinks(task, event)) this.#relinks.set(task, decision);
     if (event.type === 'TaskResumed') this.#resumedAtMs.set(task, atMs);
@@ -65,14 +56,14 @@ export class ScheduleChecker implements InvariantChecker {
         () => `${formatTask(task)} opens a second run for ${formatTime(event.scheduledAtMs)}`,
       );
     if (event.type !== 'DueTimesSkipped') return;
-    const wasHeldUp = event.fromMs < atMs - LATE_MS || this.#model.isJobPaused(task);
+    const wasHeldUp = event.fromMs < atMs - LATE_MS || this.model.isJobPaused(task);
     if (event.reason !== 'changed' || wasHeldUp)
       this.#excusedMs.set(task, [...(this.#excusedMs.get(task) ?? []), ...listNominalTimes(event.occurrences)]);
   }
 
-  afterDecision(decision: AppliedDecision): void {
+  override afterDecision(decision: AppliedDecision): void {
     if (!decision.events.some(({ type }) => ['TaskCreated', 'TaskUpdated', 'TaskCancelled'].includes(type))) return;
-    const { live } = this.#model;
+    const { live } = this.model;
     for (const task of live) this.#checkNoCycle([task]);
     const lagging = live.filter((task) => this.#hasFallenBehind(task, decision));
     for (const task of lagging)
@@ -86,13 +77,13 @@ export class ScheduleChecker implements InvariantChecker {
       const source = this.#findSource(task);
       if (source === undefined || !hasSameTimes(task, source)) this.#inheritances.delete(task);
       else if (this.#inheritances.get(task)?.source !== source)
-        this.#inheritances.set(task, { source, sinceMs: this.#world.nowMs });
+        this.#inheritances.set(task, { source, sinceMs: this.world.nowMs });
     }
   }
 
   #checkNoCycle(path: readonly ModelTask[]): void {
     for (const key of path.at(-1)?.definition.after ?? []) {
-      const upstream = this.#model.holderOf(key);
+      const upstream = this.model.holderOf(key);
       if (upstream === undefined) continue;
       const longer = [...path, upstream];
       assertRule(!path.includes(upstream), 'Links Have No Cycle', () => longer.map(formatTask).join(' after '));
@@ -101,7 +92,7 @@ export class ScheduleChecker implements InvariantChecker {
   }
 
   #findSource(task: ModelTask): ModelTask | undefined {
-    return inheritsSchedule(task) ? this.#model.holderOf(task.definition.after?.[0]) : undefined;
+    return inheritsSchedule(task) ? this.model.holderOf(task.definition.after?.[0]) : undefined;
   }
 
   /** A link that is concurrent with the decision is left to the monitor. */
@@ -119,7 +110,7 @@ export class ScheduleChecker implements InvariantChecker {
   }
 
   listObligations(): readonly Obligation[] {
-    return this.#model.live.flatMap((task): readonly Obligation[] => {
+    return this.model.live.flatMap((task): readonly Obligation[] => {
       const source = this.#findSource(task);
       if (source !== undefined && lags(task, source))
         return [{ rule: 'Inherited Schedule Is Equal', text: this.#describeLag(task) }];
@@ -130,7 +121,7 @@ export class ScheduleChecker implements InvariantChecker {
 
   /** Lists the consumed due times that have neither an open run nor an outcome in the ledger. */
   #listUnaccountedTimes(task: ModelTask): readonly Obligation[] {
-    const { committed, nowMs } = this.#world;
+    const { committed, nowMs } = this.world;
     const stored = committed.task(task.taskId);
     const spans = stored === undefined ? [] : readLedger(stored, committed.ledgerPages(stored)).spans;
     const open = listRuns(task).filter((run) => run.trigger === 'schedule' && isOpen(run));

@@ -8,6 +8,8 @@ import { NodeWorld } from '../node-world.ts';
 import { flushPromises } from '../simulate-nodes.ts';
 import { AlertChecker } from './alert-checker.ts';
 import { CatchUpChecker } from './catch-up-checker.ts';
+import { ChainChecker } from './chain-checker.ts';
+import { ChainWorkload } from './chain-workload.ts';
 import { Disruptions } from './disruptions.ts';
 import { FeatureWorkload } from './feature-workload.ts';
 import { LinkChecker } from './link-checker.ts';
@@ -24,6 +26,8 @@ import { CATCH_UP, DENSE, selectTempo } from './tempos.ts';
 
 /** These seeds have links alone, so that no other feature ends a chain before a fault of the links shows. */
 const hasOnlyLinks = (seed: number): boolean => [5, 8, 9].includes(seed % 10);
+/** These seeds also have trials and repairs. The others keep the plain links, with which the pinned seeds were found. */
+const hasChains = (seed: number): boolean => [1, 2, 3, 5, 7].includes(Math.floor(seed / 10) % 10);
 
 const RECOVERY_MS_MAX = 60_000;
 /** In a dense run, the next due time would hide an obligation that has been forgotten. */
@@ -44,11 +48,14 @@ export async function simulateLinks({
     CatchUpChecker,
     PolicyChecker,
     AlertChecker,
+    ChainChecker,
   ]);
   const features = hasOnlyLinks(seed)
     ? null
     : new FeatureWorkload(world, checker.model, createRandom(seed, 'features'), tempo);
   const workload = new LinkWorkload(world, checker.model, createRandom(seed, 'links'), tempo, features);
+  const chainRandom = createRandom(seed, 'chains');
+  const chains = new ChainWorkload(world, checker.model, chainRandom);
   const disruptions = new Disruptions(world, createRandom(seed, 'disruptions'));
   const random = createRandom(seed, 'rounds');
 
@@ -69,6 +76,8 @@ export async function simulateLinks({
       disruptions.begin(tempo.roundMs);
       for (let left = random.below(tempo.actionsMax + 1); left > 0; left -= 1)
         world.queue.after(drawActionDelayMs(random, world.nowMs, tempo.roundMs), () => workload.act());
+      for (let left = hasChains(seed) ? chainRandom.below(tempo.chainActionsMax + 1) : 0; left > 0; left -= 1)
+        world.queue.after(drawActionDelayMs(chainRandom, world.nowMs, tempo.roundMs), () => chains.act());
       if (features !== null)
         world.queue.after(drawActionDelayMs(random, world.nowMs, tempo.roundMs), () => features.operateCluster());
       yield* waitFor(world, tempo.roundMs);
@@ -87,6 +96,7 @@ export async function simulateLinks({
       world.step();
       steps += 1;
       await flushPromises();
+      await chains.sendRequests();
       if (world.violation !== null) throw world.violation;
     }
   } catch (error) {
@@ -98,7 +108,7 @@ export async function simulateLinks({
     steps,
     faults: disruptions.counts,
     faultsBegun: [],
-    counts: { ...world.counts, ...workload.counts, ...checker.counts },
+    counts: { ...world.counts, ...workload.counts, ...chains.counts, ...checker.counts },
     exemptions: world.exemptions.counts,
     traceHash: world.trace.hash.toString(16).padStart(8, '0'),
     failure,

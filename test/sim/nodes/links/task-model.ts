@@ -1,9 +1,9 @@
 import { createCalendarPlanner, schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
 import type { Calendars, OccurrenceSpan, Schedule } from '../../../../src/schedule/types.ts';
-import type { TaskCreated, TaskEvent } from '../../../../src/tasks/evolve/event.ts';
+import type { ExecutionRequested, TaskCreated, TaskEvent } from '../../../../src/tasks/evolve/event.ts';
 import type { Execution, UpstreamRun } from '../../../../src/tasks/execution.ts';
 import type { DueSpan, Occurrence, TaskDefinition, TaskId } from '../../../../src/tasks/task.ts';
-import { formatTimes, nextOccurrence, restrictionsOf, toOccurrence } from './schedule-times.ts';
+import { formatTimes, nextDueMs, nextOccurrence, restrictionsOf, toOccurrence } from './schedule-times.ts';
 
 /**
  * The recurring tasks and their runs, built from committed events alone. Nothing in this folder may import
@@ -36,6 +36,14 @@ export interface ModelRun extends Occurrence, Pick<Execution, 'run' | 'execution
   isRevived: boolean;
   /** Retention has deleted it. */
   isPruned: boolean;
+  /** Set if a request with `chain` has created it. */
+  chain?: 'trial' | 'repair';
+  /** For a trial: the runs of its upstream tasks that were created in the same decision. */
+  readonly peers: Map<ModelTask, ModelRun>;
+  /** For a backfill: the due times that follow this run. */
+  left?: readonly DueSpan[];
+  /** It was a dead letter when a repair requested its time. */
+  isRepaired: boolean;
 }
 
 /** A time in which a task had one schedule. Its calendars are inlined. */
@@ -72,6 +80,8 @@ export const inheritsSchedule = ({ definition }: ModelTask): boolean => definiti
 export const listRuns = ({ runs }: ModelTask): readonly ModelRun[] => [...runs.values()];
 export const listGatedRuns = (task: ModelTask): readonly ModelRun[] =>
   listRuns(task).filter(({ state }) => state === 'gated');
+export const hasOpenChainRun = (task: ModelTask): boolean =>
+  listRuns(task).some((run) => run.chain !== undefined && isOpen(run));
 
 export const listScheduledRuns = (task: ModelTask): readonly ModelRun[] =>
   listRuns(task).filter(({ trigger }) => trigger === 'schedule');
@@ -85,6 +95,11 @@ export const formatTime = (atMs: number): string => new Date(atMs).toISOString()
 export const formatRun = (task: ModelTask, { run, trigger, dueAtMs }: ModelRun): string =>
   `run ${run} of ${formatTask(task)}, by ${trigger} for ${formatTime(dueAtMs)},`;
 
+/** Records until when a condition has held for the subject. */
+export function trackUntil<Subject>(untilMs: Map<Subject, number>, subject: Subject, holds: boolean, nowMs: number): void {
+  untilMs.set(subject, holds ? Number.POSITIVE_INFINITY : Math.min(untilMs.get(subject) ?? 0, nowMs));
+}
+
 export class TaskModel {
   readonly planner = createCalendarPlanner(schedulePlanner, () => this.#calendars);
   /** The times in which the simulation has taken the whole cluster down. */
@@ -92,6 +107,8 @@ export class TaskModel {
   /** The paused job types of the only app. Null is the whole app. */
   pausedJobs: readonly (string | null)[] = [];
   jobsResumedAtMs = 0;
+  /** The steps of each decision that has started a trial or a repair. */
+  readonly chainRequests: (readonly ModelTask[])[] = [];
   readonly #tasks = new Map<TaskId, ModelTask>();
   readonly #lastHolders = new Map<string | undefined, ModelTask>();
   #calendars: Calendars = {};
@@ -143,6 +160,22 @@ export class TaskModel {
     const run = 'run' in event && event.run !== undefined ? task.runs.get(event.run) : undefined;
     if (run !== undefined) applyRunEvent(task, run, event, atMs);
     updateCompletion(task);
+  }
+
+  /** Call it after the events of a decision. It ignores which runs the events name, because that is to be checked. */
+  linkSteps(events: readonly TaskEvent[]): void {
+    const runs = new Map<ModelTask, ModelRun>();
+    for (const event of events) {
+      if (event.type !== 'ExecutionRequested' || event.chain === undefined) continue;
+      const task = this.taskOf(event);
+      const run = task?.runs.get(event.run);
+      if (task !== undefined && run !== undefined) runs.set(task, run);
+    }
+    if (runs.size > 0) this.chainRequests.push([...runs.keys()]);
+    for (const [{ definition }, run] of runs)
+      for (const [upstream, peer] of runs)
+        if (run.chain === 'trial' && definition.after?.includes(upstream.definition.key ?? ''))
+          run.peers.set(upstream, peer);
   }
 
   #addTask({ taskId, definition, nextAtMs }: TaskCreated): void {
@@ -213,8 +246,7 @@ function applyTaskEvent(task: ModelTask, event: TaskEvent, atMs: number): void {
       addRun(task, event, 'schedule', event.scheduledAtMs, event.type === 'ExecutionOpened');
       return;
     case 'ExecutionRequested':
-      if (event.backfill === undefined) addRun(task, event, 'manual', atMs, false);
-      else addRun(task, event, 'backfill', event.backfill.scheduledAtMs, task.definition.after !== undefined);
+      addRequestedRun(task, event, atMs);
       return;
     case 'HistoryPruned':
       for (const run of event.runs.flatMap((number) => task.runs.get(number) ?? [])) run.isPruned = true;
@@ -274,14 +306,45 @@ function release(run: ModelRun, atMs: number, readyAtMs = atMs): void {
   run.needsRelease = false;
 }
 
+function addRequestedRun(task: ModelTask, event: ExecutionRequested, atMs: number): void {
+  const { backfill, chain } = event;
+  const hasUpstream = task.definition.after !== undefined;
+  if (backfill === undefined) {
+    const run = addRun(task, event, 'manual', atMs, hasUpstream && chain !== undefined);
+    if (chain !== undefined) run.chain = 'trial';
+    return;
+  }
+  const times = chain === undefined ? [] : listRequestedTimes(task, event);
+  for (const dead of listRuns(task))
+    if (dead.state === 'failed' && dead.trigger !== 'manual' && times.includes(dead.nominalMs)) dead.isRepaired = true;
+  // Each run of a backfill creates the next one.
+  const { scheduledAtMs, left } = backfill;
+  const previous = listRuns(task).findLast((one) =>
+    one.left?.some(({ fromMs, throughMs }) => fromMs <= scheduledAtMs && scheduledAtMs <= throughMs),
+  );
+  const run = addRun(task, event, 'backfill', scheduledAtMs, hasUpstream);
+  run.left = left;
+  if (chain !== undefined || (previous?.chain === 'repair' && isOpen(previous))) run.chain = 'repair';
+}
+
+/** Returns the nominal times of a backfill. */
+export function listRequestedTimes({ schedule }: ModelTask, { backfill, shiftMs = 0 }: ExecutionRequested): number[] {
+  if (backfill === undefined) return [];
+  const times = [backfill.scheduledAtMs - shiftMs];
+  for (const { fromMs, throughMs } of backfill.left)
+    for (let atMs = nextDueMs(schedule, fromMs - 1); atMs <= throughMs; atMs = nextDueMs(schedule, atMs))
+      times.push(toOccurrence(schedule, atMs).nominalMs);
+  return times;
+}
+
 function addRun(
   task: ModelTask,
   { run, executionId, own, shiftMs = 0 }: Pick<Execution, 'run' | 'executionId' | 'own' | 'shiftMs'>,
   trigger: ModelRun['trigger'],
   dueAtMs: number,
   isGated: boolean,
-): void {
-  task.runs.set(run, {
+): ModelRun {
+  const added: ModelRun = {
     run,
     executionId,
     trigger,
@@ -294,7 +357,11 @@ function addRun(
     hasAttempt: false,
     isRevived: false,
     isPruned: false,
-  });
+    peers: new Map(),
+    isRepaired: false,
+  };
+  task.runs.set(run, added);
+  return added;
 }
 
 export const listNominalTimes = (spans: readonly OccurrenceSpan[] = []): readonly number[] =>

@@ -8,6 +8,8 @@ export interface Tempo {
   readonly rounds: number;
   readonly roundMs: number;
   readonly actionsMax: number;
+  /** The most trials, repairs and retries of repaired runs in a round. */
+  readonly chainActionsMax: number;
   /** About how much time passes in all rounds. */
   readonly lengthMs: number;
   readonly jittersMs: readonly number[];
@@ -32,6 +34,7 @@ export const DENSE: Tempo = {
   rounds: 3,
   roundMs: 10_000,
   actionsMax: 40,
+  chainActionsMax: 16,
   lengthMs: 50_000,
   jittersMs: [1_000, 4_000],
   deadlinesMs: [2_000, 6_000, 15_000],
@@ -56,6 +59,7 @@ const SPARSE: Tempo = {
   rounds: 9,
   roundMs: 4_000,
   actionsMax: 2,
+  chainActionsMax: 3,
   lengthMs: 3 * HOUR_MS,
   jittersMs: [1_000, 20 * MINUTE_MS],
   deadlinesMs: [5 * MINUTE_MS, 20 * MINUTE_MS, 80 * MINUTE_MS],
@@ -78,6 +82,7 @@ export const DAILY: Tempo = {
   rounds: 12,
   roundMs: 4_000,
   actionsMax: 1,
+  chainActionsMax: 3,
   lengthMs: 10 * 24 * HOUR_MS,
   jittersMs: [1_000, 2 * HOUR_MS],
   deadlinesMs: [HOUR_MS, 18 * HOUR_MS, 50 * HOUR_MS],
