@@ -312,10 +312,12 @@ export class DueTimeChecker {
    * The skip of an open run moves the next due time in two cases: it includes the overdue times after the run, or the
    * task was at its `max_runs`, to which a skipped run does not count.
    */
-  #onOpenRunSkipped({ taskId, throughMs }: DueTimesSkipped, nextAtMs: number | null): void {
+  #onOpenRunSkipped({ taskId, throughMs, occurrences = [] }: DueTimesSkipped, nextAtMs: number | null): void {
     const task = this.#task(taskId);
     // A change of a task at its `max_runs` has planned no due time, so it has dropped none either.
     if (task.nextAtMs === null) delete task.changed;
+    // That change may have moved the occurrence of the skipped run, which stays consumed.
+    if (task.nextAtMs === null && occurrences[0] !== undefined) task.droppedMs.add(occurrences[0].fromMs);
     const expectedMs = this.#next(taskId, Math.max(throughMs, task.lastDueMs), nextAtMs);
     assertRule(
       nextAtMs === expectedMs,

@@ -4,7 +4,14 @@ import { assertRule } from '../../checks/rule.ts';
 import type { NodeProcess } from '../node-process.ts';
 import type { NodeWorld } from '../node-world.ts';
 import { flushPromises } from '../simulate-nodes.ts';
-import { formatTask, listRuns, listScheduledRuns, type ModelRun, type ModelTask, type TaskModel } from './task-model.ts';
+import {
+  formatTask,
+  listRuns,
+  listScheduledRuns,
+  type ModelRun,
+  type ModelTask,
+  type TaskModel,
+} from './task-model.ts';
 
 /** Simulates users who try and repair chains. They use the HTTP API, because it selects the steps. */
 

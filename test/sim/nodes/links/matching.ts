@@ -18,7 +18,8 @@ import {
 
 export interface Wait {
   readonly task: ModelTask;
-  readonly run: Pick<ModelRun, 'trigger' | 'nominalMs' | 'dueAtMs' | 'recorded'> & Partial<Pick<ModelRun, 'chain' | 'peers'>>;
+  readonly run: Pick<ModelRun, 'trigger' | 'nominalMs' | 'dueAtMs' | 'recorded'> &
+    Partial<Pick<ModelRun, 'chain' | 'peers'>>;
 }
 
 /** A waiting run and one of its upstream tasks, whose occurrences count up to `throughMs`. */
@@ -96,8 +97,7 @@ function mayBeSatisfiedBy(link: Link, atMs: number): boolean {
   const isUnused = hasUnusedDueTime(link);
   return listRuns(upstream).some((one) => {
     if (one.state !== 'succeeded') return false;
-    if (one.trigger === 'manual')
-      return isStandInFor(link, one) && one.dueAtMs >= findStandInSinceMs(link, wantedMs);
+    if (one.trigger === 'manual') return isStandInFor(link, one) && one.dueAtMs >= findStandInSinceMs(link, wantedMs);
     if (counts(link, one)) return one.nominalMs >= wantedMs && (one.nominalMs === throughMs || !isUnused);
     return !inheritsSchedule(task) && run.trigger !== 'backfill' && mayStandIn(link, one, atMs);
   });

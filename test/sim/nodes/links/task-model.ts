@@ -96,7 +96,12 @@ export const formatRun = (task: ModelTask, { run, trigger, dueAtMs }: ModelRun):
   `run ${run} of ${formatTask(task)}, by ${trigger} for ${formatTime(dueAtMs)},`;
 
 /** Records until when a condition has held for the subject. */
-export function trackUntil<Subject>(untilMs: Map<Subject, number>, subject: Subject, holds: boolean, nowMs: number): void {
+export function trackUntil<Subject>(
+  untilMs: Map<Subject, number>,
+  subject: Subject,
+  holds: boolean,
+  nowMs: number,
+): void {
   untilMs.set(subject, holds ? Number.POSITIVE_INFINITY : Math.min(untilMs.get(subject) ?? 0, nowMs));
 }
 
