@@ -59,7 +59,7 @@ export function findBlockingKey(
 ): string | null {
   const assumed = assumedKeys.map((key): UpstreamRun => ({ key, state: 'succeeded' }));
   // A repair in progress waits for a blocked upstream run. The forecast knows which of those will be released.
-  const { chainRun: _, ...withoutRepair } = task;
+  const { chainRuns: _, ...withoutRepair } = task;
   const waiting = { task: withoutRepair, run: { ...run, upstream: [...assumed, ...(run.upstream ?? [])] } };
   const { upstream, missingKey } = checkRun(waiting, factsByKey, planner);
   const endsRun = (one: UpstreamRun): boolean =>

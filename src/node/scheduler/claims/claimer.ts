@@ -323,10 +323,10 @@ export class Claimer {
    */
   #awaitsUpstreamMisfire({ task, position }: DueRun, nowMs: number): boolean {
     const { rows, scanner } = this.#parts;
-    const { taskId, definition, awaitingRuns, backfills, chainRun, nextAtMs } = task;
+    const { taskId, definition, awaitingRuns, backfills, chainRuns, nextAtMs } = task;
     if (!isInherited(definition.schedule) || nowMs - (nextAtMs ?? nowMs) <= MISFIRE_AFTER_MS) return false;
     const run = awaitingRuns?.findLast(
-      (one) => one !== chainRun && !backfills?.some((backfill) => backfill.run === one),
+      (one) => !chainRuns?.includes(one) && !backfills?.some((backfill) => backfill.run === one),
     );
     if (run === undefined) return false;
     if (!rows.isLoaded({ taskId, run })) {
