@@ -8,6 +8,7 @@ import { createScopedFeed } from './observability/events/scoped-feed.ts';
 import type { SubmitOutcome } from './rpc/outcomes.ts';
 import { scopeReader } from './service/reads/dispatcher.ts';
 import { namespaceField } from './service/reads/scope-rules.ts';
+import { toNamespacedIdempotencyKey } from './service/writes/idempotency-keys.ts';
 import { refusedOutcome, toBulkItemOutcome } from './service/writes/outcomes.ts';
 
 /**
@@ -140,11 +141,13 @@ export const createMissingNamespaceRefusal = (namespace: string): Refusal =>
     `your token is restricted to the namespace ${namespace}: use /v1/namespaces/${namespace}/tasks, or "--namespace ${namespace}"`,
   );
 
-/** Scopes an idempotency key to the namespace. The prefix contains line breaks, which a client's key cannot contain. */
+/** Scopes an idempotency key to the namespace. */
 function scopeIdempotencyKey(namespace: string | undefined, command: Command) {
   if (namespace === undefined || !('idempotency' in command) || command.idempotency == null) return {};
   if (command.idempotency.isRestore === true) return {};
-  return { idempotency: { ...command.idempotency, key: `namespace\n${namespace}\n${command.idempotency.key}` } };
+  return {
+    idempotency: { ...command.idempotency, key: toNamespacedIdempotencyKey(namespace, command.idempotency.key) },
+  };
 }
 
 function keyOf(command: Command): string {

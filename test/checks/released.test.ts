@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
 import { RELEASE } from '../bench/aging/fixture.ts';
+import { checkChainRequests, LEVEL_18_RELEASE } from './released/chains.ts';
 import { RELEASED_VERSIONS } from './released/checkout.ts';
 import { checkCronTimeouts, UNMARKED_TIMEOUTS_RELEASE } from './released/cron-timeouts.ts';
 import { checkClientsWithDependentTasks } from './released/dependent-tasks.ts';
@@ -58,6 +59,9 @@ describeWithReleases('compatibility with released versions', (workspace) => {
 
   test(`"+", "#L" and "after" are refused until the last ${LEVEL_17_RELEASE} member is upgraded`, () =>
     checkLevel18Features(upgradeFrom(LEVEL_17_RELEASE)));
+
+  test(`a trial and a repair are refused until the last ${LEVEL_18_RELEASE} member is upgraded`, () =>
+    checkChainRequests(upgradeFrom(LEVEL_18_RELEASE)));
 
   test(`the clients of ${LEVEL_17_RELEASE} read, patch, export and apply tasks with "after"`, (t) =>
     checkClientsWithDependentTasks(t, createDirectory(), checkoutOf(LEVEL_17_RELEASE)));

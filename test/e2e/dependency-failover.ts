@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import { connect, type Execution } from '../../src/client/client.ts';
 import { createTask, sendJson } from '../harness/client.ts';
 import type { NatsCluster } from '../harness/nats-cluster.ts';
+import { DISTANT_CRON } from '../harness/schedules.ts';
 import { openSink } from '../harness/sink.ts';
 import { until, waitFor } from '../harness/wait.ts';
 
@@ -24,11 +25,17 @@ interface Crash {
   readonly crashedAtMs: number;
 }
 
-/** Kills the leader when it makes this decision about the task, and restarts it. */
-async function crashLeader(cluster: NatsCluster, point: string, taskId: string): Promise<Crash> {
+/** Kills the leader when it makes this decision about the task, and restarts it. `cause` gets the URL of a follower. */
+async function crashLeader(
+  cluster: NatsCluster,
+  point: string,
+  taskId: string,
+  cause?: (url: string) => Promise<unknown>,
+): Promise<Crash> {
   const nodeId = await cluster.leader();
   const { process: child, output } = cluster.node(nodeId);
   child.send(`"taskId":"${taskId}".*${point}`);
+  await cause?.(cluster.node(nodeId === 'n1' ? 'n2' : 'n1').url);
   const [, atMs, run] = await waitFor(
     () => /^crashed at (\d+) before proposing .*?"run":(\d+)/m.exec(output()),
     output,
@@ -43,6 +50,41 @@ const listRuns = async (url: string, taskId: string): Promise<readonly Execution
   (await Array.fromAsync(connect({ url }).executions(taskId))).toReversed();
 
 export function dependencyFailoverTests(getCluster: () => NatsCluster): void {
+  test('a trial runs each step once, although the leader dies between two steps', async (t) => {
+    const cluster = getCluster();
+    const sink = await openSink();
+    t.after(() => sink.close());
+    const getUrl = (): string => cluster.node('n1').url;
+    const create = async (key: string, fields: object): Promise<string> =>
+      (await createTask(getUrl(), { key, callback: { url: `${sink.url}/${key}` }, ...fields })).taskId;
+    const extract = await create('extract', { schedule: DISTANT_CRON });
+    const load = await create('load', { after: ['extract'] });
+    const report = await create('report', { after: ['extract', 'load'] });
+    const startTrial = (url: string) => sendJson('POST', `${url}/v1/tasks/${extract}/run`, { chain: true });
+
+    for (const [at, [point, taskId]] of (
+      [
+        [RELEASE, load],
+        [CLAIM, report],
+      ] as const
+    ).entries()) {
+      await crashLeader(cluster, point, taskId, startTrial);
+      await until(
+        async () => (await listRuns(getUrl(), report))[at]?.state === 'succeeded',
+        async () => JSON.stringify(await listRuns(getUrl(), report)),
+      );
+    }
+    const trial = ['/extract', '/load', '/report'];
+    assert.deepEqual(
+      sink.received.map(({ path }) => path),
+      [...trial, ...trial],
+    );
+    for (const taskId of [report, load, extract]) {
+      assert.equal((await listRuns(getUrl(), taskId)).length, 2);
+      await sendJson('DELETE', `${getUrl()}/v1/tasks/${taskId}`);
+    }
+  });
+
   test('each due time has one dependent run, although five leaders die between the upstream success and its start', async (t) => {
     const cluster = getCluster();
     const sink = await openSink();

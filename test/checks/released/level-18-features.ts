@@ -61,7 +61,7 @@ export async function checkLevel18Features({
 }
 
 /** Resolves to the status, followed by the code of an error. Repeats the request while no leader responds. */
-async function send(method: CallOptions['method'], url: string, body: object): Promise<string> {
+export async function send(method: CallOptions['method'], url: string, body: object): Promise<string> {
   const { status, value } = await waitFor(
     async () => {
       const response = await call({ method, url, body });

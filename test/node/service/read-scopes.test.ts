@@ -4,6 +4,7 @@ import { inspect } from 'node:util';
 import { createHandlerDepsProvider } from '../../../src/api/http/auth/authorize.ts';
 import { READS } from '../../../src/node/service/reads/dispatcher.ts';
 import { VIEWS } from '../../../src/node/service/reads/views.ts';
+import { toNamespacedIdempotencyKey } from '../../../src/node/service/writes/idempotency-keys.ts';
 import { createFakeNode } from '../../api/http/fake-node.ts';
 import { createManualClock } from '../../api/http/manual-clock.ts';
 import { createQueueStats } from '../../support/queue-stats-fixture.ts';
@@ -34,7 +35,8 @@ async function populate(namespace, count) {
     const base = draft({ schedule: '* * * * *', misfire: 'skip' });
     const callback = { ...base.callback, url: `https://${namespace}.example/` };
     const fields = { ...base, callback, key, namespace, tags: [namespace], limit: 'shared', ...overrides };
-    return (await node.submit({ type: 'CreateTask', draft: fields, idempotency: null }, by)).task.taskId;
+    const idempotency = { key: toNamespacedIdempotencyKey(namespace, key), fingerprint: key };
+    return (await node.submit({ type: 'CreateTask', draft: fields, idempotency }, by)).task.taskId;
   };
   const running = await create('running');
   await clock.advance(3_600_000);
@@ -93,6 +95,7 @@ function aimAt(namespace, taskId) {
     tasks: list,
     taskSummaries: list,
     dependentTasks: { filter: { namespace, upstream: 'running' }, limit: 10 },
+    taskOfIdempotencyKey: namespace === 'rival' ? toNamespacedIdempotencyKey(namespace, 'failed') : 'failed',
     chain: { task: summaries.get(taskId), includesUpstream: true, limit: 10 },
     trialForecast: { taskIds: [taskId] },
     backfillForecast: { backfills: [{ taskId, spans: [] }] },
@@ -128,7 +131,7 @@ const SHARED = [
   'taskViews',
   'summaryViews',
   'requestRecord',
-  'isIdempotencyKeyUsed',
+
   'featureLevel',
   'barrier',
   'queueStatus',

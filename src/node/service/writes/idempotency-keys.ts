@@ -7,6 +7,9 @@ const KEY_REUSED = refusedOutcome(
   createRefusal('idempotency_key_reused', 'this Idempotency-Key was already used for a different request'),
 );
 
+/** The prefix contains line breaks, which a client's key cannot contain. */
+export const toNamespacedIdempotencyKey = (namespace: string, key: string): string => `namespace\n${namespace}\n${key}`;
+
 /** Returns the outcome of the first request with this Idempotency-Key, or null if there was none. */
 export async function replayKey(leader: Leader, idempotency: Idempotency | null): Promise<SubmitOutcome | null> {
   const record = idempotency === null ? undefined : await leader.projection.readKey(idempotency.key);

@@ -28,8 +28,9 @@ export async function planTrial(
   }
   if (idempotency === null) return selection;
   // The leader replays a known key, although the chain could not start again now.
-  const isKnown = await context.node.read('isIdempotencyKeyUsed', idempotency, STALE);
-  return isKnown.ok && isKnown.value ? { chain: [], warnings: [] } : selection;
+  const known = await context.node.read('taskOfIdempotencyKey', idempotency.key, STALE);
+  if (!known.ok) return unavailableError(known.reason, known.retryAfterMs);
+  return known.value?.taskId === first.taskId ? { chain: [], warnings: [] } : selection;
 }
 
 /** Returns the steps that a trial would start, or the refusal that it would get. */

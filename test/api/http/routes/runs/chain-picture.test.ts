@@ -1,0 +1,96 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { NIGHTLY } from '../../../../embedded/linked-tasks.ts';
+import { YEARLY_TASK } from '../../../../harness/client.ts';
+import { createTestServer } from '../../test-server.ts';
+import { assertRefused, listKeys, startChains } from './chain-fixture.ts';
+
+const listStates = ({ json }) => json.steps.map(({ key, run }) => `${key} ${run?.state ?? 'none'}`);
+
+test('a task without links costs no read of runs', async (t) => {
+  const { inject, node } = createTestServer();
+  await inject('PUT', '/v1/tasks/key:alone', { json: YEARLY_TASK });
+  await inject('POST', '/v1/tasks/key:alone/run');
+  const read = t.mock.method(node, 'read');
+  const { json } = await inject('GET', '/v1/tasks/key:alone/chain');
+  assert.partialDeepStrictEqual(json, { time: null, steps: [{ key: 'alone', run: null }] });
+  assert.deepEqual(
+    read.mock.calls.map((call) => call.arguments[0]),
+    ['taskSummary', 'chain'],
+  );
+});
+
+test('the picture contains the requested task, and starts at the root that blocks a join', async (t) => {
+  const { put, client, statuses, advance, picture } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY });
+  await put('rates', { schedule: NIGHTLY });
+  await put('join', { after: ['dump', 'rates'] });
+  await put('mail', { after: ['join'] });
+  assert.deepEqual(listKeys(await picture('mail')), ['dump', 'join', 'mail']);
+  assert.deepEqual(listKeys(await picture('rates')), ['rates', 'join', 'mail']);
+  statuses.rates = 500;
+  await advance('01T03:00');
+  assert.deepEqual(listStates(await picture('mail')), ['rates failed', 'join waiting', 'mail waiting']);
+  await client().update({ key: 'join' }, { after: ['dump'] });
+  assert.deepEqual(listKeys(await picture('mail')), ['dump', 'join', 'mail']);
+  await client().cancel({ key: 'mail' });
+  assert.deepEqual(listKeys(await picture('mail')), ['mail']);
+  assertRefused(await picture('dump', 'yesterday'), 'validation_failed', /"\/at"/);
+});
+
+test('the picture keeps a trial apart from the night', async (t) => {
+  const { put, statuses, advance, picture, trial, settle } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY });
+  await put('upload', { after: ['dump'] });
+  await advance('01T03:00');
+  statuses.upload = 500;
+  await trial('dump');
+  await settle();
+  const newest = await picture('upload');
+  assert.deepEqual(
+    newest.json.times.map(({ manual }) => manual),
+    [true, false],
+  );
+  assert.deepEqual(listStates(newest), ['dump succeeded', 'upload failed']);
+  assert.deepEqual(listStates(await picture('upload', newest.json.times[1].at)), [
+    'dump succeeded',
+    'upload succeeded',
+  ]);
+});
+
+test('a replaced dead letter is due again while its repair lasts, and is marked if that is stopped', async (t) => {
+  const { put, client, statuses, advance, picture, repair, settle } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY, overlap: 'queue', completion: 'report' });
+  await put('upload', { after: ['dump'] });
+  statuses.dump = 500;
+  await advance('03T03:00');
+  statuses.dump = 202;
+  await repair('dump');
+  await settle();
+  const at = '2027-03-03T02:00:00.000Z';
+  assert.partialDeepStrictEqual((await picture('dump')).json.steps[0], { run: null, due_at: at });
+  await client().stopBackfill({ key: 'dump' });
+  assert.partialDeepStrictEqual((await picture('dump', at)).json.steps[0], {
+    run: { run: 3, state: 'failed', repaired: true },
+    due_at: null,
+  });
+});
+
+for (const [name, fields] of Object.entries({
+  jitter: { schedule: '0 2 7 * *', jitter: '30m' },
+  'a move to a workday': { schedule: '0 2 7 * *', except: ['2027-03-07'], otherwise: 'previous_workday' },
+}))
+  test(`a repair from \`due_at\` finds a time with ${name}`, async (t) => {
+    const { put, statuses, advance, picture, repair, settle } = await startChains(t);
+    await put('dump', fields);
+    await put('upload', { after: ['dump'] });
+    statuses.dump = 500;
+    await advance('08T00:00');
+    statuses.dump = 204;
+    const { at, due_at } = (await picture('dump')).json.time;
+    assert.equal(at, '2027-03-07T02:00:00.000Z');
+    assert.notEqual(due_at, at);
+    await repair('dump', { from: due_at, to: new Date(Date.parse(due_at) + 1).toISOString() });
+    await settle();
+    assert.deepEqual(listStates(await picture('dump')), ['dump succeeded', 'upload succeeded']);
+  });
