@@ -6,6 +6,10 @@ import { UpstreamReader } from '../../leader/upstream/upstream-reader.ts';
 import { defineRead, type ReadContext } from './definition.ts';
 import { namespaceField } from './scope-rules.ts';
 
+/** The rows that a search reads by key before it tries one list, and the length of that list. */
+const ROWS_BY_KEY_MAX = 50;
+const LINKED_TASKS_MAX = 200;
+
 interface ChainParams extends AccessScope {
   /** A task that the caller has read. It is always one of the steps. */
   readonly task: TaskSummary;
@@ -33,9 +37,11 @@ async function readChain(params: ChainParams, context: ReadContext): Promise<Cha
   const path = includesUpstream ? await readPathTo(task, params, reader) : [task];
   // The loop also visits the tasks that it adds. The path comes first, so that truncation cannot remove it.
   const found = new Map(path.map((one) => [one.taskId, one]));
-  for (const upstream of found.values()) {
+  const readDependents = createDependentsReader(params, context);
+  for (const { definition, finishedAtMs } of found.values()) {
     if (found.size > limit) break;
-    for (const dependent of await readDependents(upstream, params, context)) found.set(dependent.taskId, dependent);
+    if (definition.key === undefined || finishedAtMs !== null) continue;
+    for (const dependent of await readDependents(definition.key)) found.set(dependent.taskId, dependent);
   }
   const tasks = [...found.values()].slice(0, limit).map((one) => ({ task: one, isJobPaused: reader.isJobPaused(one) }));
   return { steps: orderSteps(tasks), isTruncated: found.size > limit };
@@ -63,13 +69,31 @@ async function readPathTo(
   return path;
 }
 
-/** It costs no statement in a cluster without links (U9). */
-async function readDependents(
-  { definition: { namespace, key }, finishedAtMs }: TaskSummary,
-  { within, limit }: ChainParams,
+/**
+ * Reading by key returns a join once for each of its keys: 1,800 rows for 100 steps with 20 keys. So after a number of
+ * rows, the reader lists all tasks with `after` once, and uses that list if it is complete.
+ */
+function createDependentsReader(
+  { task, within, limit }: ChainParams,
   { projection, signal }: ReadContext,
-): Promise<readonly TaskSummary[]> {
-  if (key === undefined || finishedAtMs !== null || projection.entities.meta().hasLinks !== true) return [];
-  const scope = { ...namespaceField(namespace), excludesOtherNamespaces: true, ...(within && { within }) };
-  return projection.listTaskSummaries({ ...scope, upstream: key, excludesFinished: true }, null, limit, signal);
+): (key: string) => Promise<readonly TaskSummary[]> {
+  const scope = {
+    ...namespaceField(task.definition.namespace),
+    excludesOtherNamespaces: true,
+    ...(within && { within }),
+  };
+  const list = (upstream: string, count: number): Promise<readonly TaskSummary[]> =>
+    projection.listTaskSummaries({ ...scope, upstream, excludesFinished: true }, null, count, signal);
+  let rowCount = 0;
+  let linked: readonly TaskSummary[] | undefined;
+  return async (key) => {
+    // A cluster without links costs no statement (U9).
+    if (projection.entities.meta().hasLinks !== true) return [];
+    if (rowCount > ROWS_BY_KEY_MAX) linked ??= await list('', LINKED_TASKS_MAX);
+    if (linked !== undefined && linked.length < LINKED_TASKS_MAX)
+      return linked.filter(({ definition }) => definition.after?.includes(key));
+    const dependents = await list(key, limit);
+    rowCount += dependents.length;
+    return dependents;
+  };
 }
