@@ -8,6 +8,13 @@ for (const seed of seedsOfSuite(3, 8))
     assert.notEqual((await assertLinksHold(seed)).commands, 0);
   });
 
+const FIRST_SEED_WITH_CHAINS = 10;
+
+for (const seed of seedsOfSuite(3, 8).map((one) => 100 * one + FIRST_SEED_WITH_CHAINS + (one % 10)))
+  randomizedTest(`U10 to U13: trials and repairs under edits, failures and crashes, seed ${seed}`, async () => {
+    assert.notEqual((await assertLinksHold(seed)).chainRequests, 0);
+  });
+
 test('U1: a task that switches to `@after` with the same times keeps its overdue due times', async () => {
   await assertLinksHold(1005);
 });

@@ -25,6 +25,18 @@ test('U7: a PUT that races with a change of the upstream schedule keeps the new 
   assert.ok(inheritedUpdates > 0 && released > 0);
 });
 
+test('U10 to U13: trials and repairs meet due times, outside tasks and retries', async () => {
+  await assertLinksMeet(136, [
+    'trialReleases',
+    'trialReleasesByOutsideTasks',
+    'cancelledTrialRuns',
+    'dueTimesDuringChains',
+    'repairReleases',
+    'replacedDeadLetters',
+    'retriesOfRepairedRuns',
+  ]);
+});
+
 test('the checkers of links do not import the rules that they check', () => {
   const paths = globSync('test/sim/nodes/links/*.ts', { cwd: ROOT });
   const importers = paths.filter((path) => /from '.*\/tasks\/upstream\//.test(readFileSync(join(ROOT, path), 'utf8')));
