@@ -91,6 +91,22 @@ const CASES: Record<string, Case> = {
       ],
     },
   },
+  'a trial that outlasts a due time does not displace its run': {
+    law: 'trial-apart',
+    choice: { first: 'a', target: 'slow', meetsDueTime: true },
+    scenario: { ...BASE, a: { ...PLAIN_TASK, fields: { overlap: 'skip' } } },
+  },
+  'a trial does not stand in for a night that has failed': {
+    law: 'trial-apart',
+    choice: { first: 'a', target: 'succeeds', meetsDueTime: false },
+    scenario: {
+      ...BASE,
+      cadence: 'nightly',
+      a: { ...PLAIN_TASK, target: 'refuses' },
+      b: { ...PLAIN_TASK, schedule: 'other' },
+      steps: [{ action: 'wait', key: 'a', afterPeriods: 0.13 }],
+    },
+  },
 };
 
 for (const [title, given] of Object.entries(CASES))
