@@ -6,6 +6,7 @@ import type { NodeWorld } from '../node-world.ts';
 import { flushPromises } from '../simulate-nodes.ts';
 import {
   formatTask,
+  listGatedRuns,
   listRuns,
   listScheduledRuns,
   type ModelRun,
@@ -17,6 +18,8 @@ import {
 
 const ACTIONS = ['trial', 'trial', 'repair', 'repair', 'retry'] as const;
 const REPAIRED_RUNS_MAX = 4;
+const PAUSE_DELAY_MS_MAX = 100;
+const PAUSE_MS = 700;
 /** An injected request reaches its handler within this many turns of the event loop. */
 const TURNS_PER_REQUEST = 8;
 
@@ -36,13 +39,16 @@ export class ChainWorkload {
   readonly #world: NodeWorld;
   readonly #model: TaskModel;
   readonly #random: Random;
+  /** Only some runs pause their trials, so that most trials finish. */
+  readonly #pausesTrials: boolean;
   readonly #servers = new WeakMap<NodeProcess, TestServer>();
   readonly #unsent: Request[] = [];
 
-  constructor(world: NodeWorld, model: TaskModel, random: Random) {
+  constructor(world: NodeWorld, model: TaskModel, random: Random, pausesTrials: boolean) {
     this.#world = world;
     this.#model = model;
     this.#random = random;
+    this.#pausesTrials = pausesTrials;
   }
 
   act(): void {
@@ -57,6 +63,8 @@ export class ChainWorkload {
     const request = action === 'retry' ? this.#buildRetry() : this.#buildChainRequest(action, task);
     if (request === null) return;
     this.#unsent.push(request);
+    if (action === 'trial' && this.#pausesTrials)
+      this.#world.queue.after(random.between(0, PAUSE_DELAY_MS_MAX), () => this.#pauseWaitingStep());
     // A double click.
     if (random.chance(0.2)) this.#unsent.push(request);
   }
@@ -70,6 +78,13 @@ export class ChainWorkload {
       this.#send(await this.#getServer(process), request).catch((error: unknown) => (this.#world.violation ??= error));
       for (let turn = 0; turn < TURNS_PER_REQUEST; turn += 1) await flushPromises();
     }
+  }
+
+  #pauseWaitingStep(): void {
+    const task = this.#model.live.findLast((one) => listGatedRuns(one).some(({ chain }) => chain === 'trial'));
+    if (task === undefined) return;
+    this.#unsent.push({ task, route: 'pause' });
+    this.#world.queue.after(PAUSE_MS, () => this.#unsent.push({ task, route: 'resume' }));
   }
 
   #buildChainRequest(action: 'trial' | 'repair', task: ModelTask): Request {

@@ -55,7 +55,7 @@ export async function simulateLinks({
     : new FeatureWorkload(world, checker.model, createRandom(seed, 'features'), tempo);
   const workload = new LinkWorkload(world, checker.model, createRandom(seed, 'links'), tempo, features);
   const chainRandom = createRandom(seed, 'chains');
-  const chains = new ChainWorkload(world, checker.model, chainRandom);
+  const chains = new ChainWorkload(world, checker.model, chainRandom, seed % 4 === 1);
   const disruptions = new Disruptions(world, createRandom(seed, 'disruptions'));
   const random = createRandom(seed, 'rounds');
 
