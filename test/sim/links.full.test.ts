@@ -15,6 +15,10 @@ for (const seed of seedsOfSuite(3, 8).map((one) => 100 * one + FIRST_SEED_WITH_C
     assert.notEqual((await assertLinksHold(seed)).chainRequests, 0);
   });
 
+test('U2: a repair leaves a due time that a task at its max_runs may regain', async () => {
+  await assertLinksHold(70176);
+});
+
 test('U1: a task that switches to `@after` with the same times keeps its overdue due times', async () => {
   await assertLinksHold(1005);
 });
