@@ -96,7 +96,7 @@ const trialApart: Law<TrialChoice> = {
       kind === 'report' || (kind === 'call' && !isOfTrial(nominalAtMs));
     const mayWait = waitsForTrial(trial.scenario);
     const select = (facts: readonly Fact[]): Fact[] =>
-      facts.filter(isOfSchedule).map((fact) => (mayWait ? { ...fact, atMs: undefined } : fact));
+      facts.filter(isOfSchedule).map((fact) => (mayWait ? { ...fact, atMs: 0 } : fact));
     assertSameFacts(select(await trial.observe({})), select(withTrials));
   },
 };
