@@ -12,8 +12,9 @@ import { hasStep, type Key, PLAIN_TASK, type Scenario, usesField, withoutFields,
 import { isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import type { Behaviour, Call } from '../world/targets.ts';
 
-/** A trial's runs get their time within this long after the request. No other run has such a time. */
+/** A trial's runs get their time within this long after the request. A whole minute belongs to the schedule. */
 const TRIAL_REQUEST_MS = 2_000;
+const MINUTE_MS = 60_000;
 /** A slow run of the trial then ends after the due time. */
 const TRIAL_LEAD_MS = 13_000;
 const REPAIRED_PERIODS = 6;
@@ -74,6 +75,7 @@ const trialApart: Law<TrialChoice> = {
   async check(trial, { first, target, meetsDueTime }) {
     const requestsMs: number[] = [];
     const isOfTrial = (nominalMs = 0): boolean =>
+      nominalMs % MINUTE_MS !== 0 &&
       requestsMs.some((atMs) => atMs <= nominalMs && nominalMs < atMs + TRIAL_REQUEST_MS);
     const betweenSteps = async (play: Play): Promise<void> => {
       const { world } = play;
