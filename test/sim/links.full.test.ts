@@ -15,6 +15,10 @@ for (const seed of seedsOfSuite(3, 8).map((one) => 100 * one + FIRST_SEED_WITH_C
     assert.notEqual((await assertLinksHold(seed)).chainRequests, 0);
   });
 
+test('U13: a repair does not request a time whose dead letter is retried during the request', async () => {
+  await assertLinksHold(318);
+});
+
 test('U2: a repair leaves a due time that a task at its max_runs may regain', async () => {
   await assertLinksHold(70176);
 });

@@ -1,6 +1,7 @@
 import type { SchedulerNode } from '../../../../../node/api.ts';
 import type { Reader } from '../../../../../node/service/reads/dispatcher.ts';
 import type { BackfillTask } from '../../../../../tasks/decide/command.ts';
+import { isEnded } from '../../../../../tasks/evolve/evolve-execution.ts';
 import { type Execution, nominalMsOf } from '../../../../../tasks/execution.ts';
 import { BACKFILL_SPANS_MAX } from '../../../../../tasks/limits.ts';
 import { type BackfillScan, EMPTY_BACKFILL_SCAN } from '../../../../../tasks/occurrences/backfill.ts';
@@ -161,6 +162,10 @@ export async function buildRepairCommands(
   return commands;
 }
 
+/** A run that was retried since the scan is named too, so that the leader rejects the repair of its time. */
+const mayHaveBeenDead = (run: Execution): boolean =>
+  run.state === 'failed' || (run.revivedAtMs !== undefined && (run.state === 'succeeded' || !isEnded(run)));
+
 /** Dead letters outlast other runs, so any page can hold one. Retention bounds the number of pages. */
 async function readDeadLetters({ taskId }: TaskSummary, node: Reader): Promise<readonly Execution[] | ApiError> {
   const deadLetters: Execution[] = [];
@@ -169,7 +174,7 @@ async function readDeadLetters({ taskId }: TaskSummary, node: Reader): Promise<r
     const read = await node.read('executions', page, STALE);
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const runs: readonly Execution[] = read.value ?? [];
-    deadLetters.push(...runs.filter(({ state }) => state === 'failed'));
+    deadLetters.push(...runs.filter(mayHaveBeenDead));
     const last = runs[EXECUTION_PAGE_ITEMS_MAX - 1];
     if (last === undefined) return deadLetters;
     after = last.run;
