@@ -49,6 +49,7 @@ test('task backfill covers a long range in several requests, and supports --dry-
   assert.equal((await backfill(...range)).out, '1464 runs requested');
   const again = '0 runs requested; 1464 had run already (--again runs them, too)';
   assert.equal((await backfill(...range)).out, again);
+  assert.equal((await backfill('--stop', '--dry-run')).out, '2 backfills would be stopped');
   assert.equal((jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills as unknown[]).length, 2);
   assert.equal((await backfill('--stop')).out, 'stopped; runs that have already started continue');
   assert.deepEqual(jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills, []);
