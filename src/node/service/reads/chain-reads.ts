@@ -7,8 +7,8 @@ import { defineRead, type ReadContext } from './definition.ts';
 import { namespaceField } from './scope-rules.ts';
 
 /** The rows that a search reads by key before it tries one list, and the length of that list. */
-const ROWS_BY_KEY_MAX = 50;
-const LINKED_TASKS_MAX = 200;
+export const ROWS_BY_KEY_MAX = 50;
+export const LINKED_TASKS_MAX = 200;
 
 interface ChainParams extends AccessScope {
   /** A task that the caller has read. It is always one of the steps. */

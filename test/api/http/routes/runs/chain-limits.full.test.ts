@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { BACKFILL_DUE_TIMES_MAX, CHAIN_STEPS_MAX } from '../../../../../src/api/http/limits.ts';
+import { LINKED_TASKS_MAX, ROWS_BY_KEY_MAX } from '../../../../../src/node/service/reads/chain-reads.ts';
 import { UPSTREAM_KEYS_MAX } from '../../../../../src/tasks/limits.ts';
 import { NIGHTLY } from '../../../../embedded/linked-tasks.ts';
 import { assertRefused, listKeys, startChains } from './chain-fixture.ts';
@@ -39,4 +40,23 @@ test('one entry repairs 1,000 due times of 100 steps, and one more of either is 
     assert.deepEqual([truncated.json.truncated, listKeys(truncated).length], [true, CHAIN_STEPS_MAX]);
     assert.ok(listKeys(truncated).includes(key));
   }
+});
+
+test('a wide chain is complete although its namespace has more linked tasks than one list holds', async (t) => {
+  const { put, preview } = await startChains(t);
+  await put('other', { schedule: NIGHTLY });
+  await put('dump', { schedule: NIGHTLY });
+  const addOthers = async (prefix: string): Promise<void> => {
+    for (let at = 0; at < LINKED_TASKS_MAX; at += 1) await put(`${prefix}-${at}`, { after: ['other'] });
+  };
+  // The list holds none of the steps, whichever end it starts from.
+  await addOthers('older');
+  const parts = Array.from({ length: ROWS_BY_KEY_MAX + 1 }, (_, at) => `part-${at}`);
+  for (const key of parts) await put(key, { after: ['dump'] });
+  await put('join', { after: parts.slice(-2) });
+  await put('mail', { after: ['join'] });
+  await addOthers('newer');
+  const keys = listKeys(await preview('dump'));
+  assert.deepEqual(keys.toSorted(), ['dump', 'join', 'mail', ...parts].toSorted());
+  assert.deepEqual(keys.slice(-2), ['join', 'mail']);
 });
