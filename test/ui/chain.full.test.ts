@@ -153,6 +153,42 @@ describe('a chain in the dashboard', () => {
     await health.getByText('Repair the chain, which runs upload and the other missing steps in order.').waitFor();
   });
 
+  test('after a stopped repair, the advice offers no retry of the run that it has replaced', async (t) => {
+    const { client, clock, statuses, pageOf } = await startChainNode(t);
+    statuses.set('dump', 400);
+    await clock.advance('27h');
+    statuses.set('dump', 202);
+    const { page } = await openPage(t, browser, pageOf('upload'));
+    const health = page.getByRole('region', { name: 'Health' });
+    await health.getByText(/^Retry run 2 of/).waitFor();
+    await client.update('key:dump', { overlap: 'queue', completion: 'report' });
+    await client.run('key:dump', { body: 'holds the repair' });
+    await client.backfill('key:dump', { chain: true, failed: true, from: '2027-01-01' });
+    await client.stopBackfill('key:dump');
+    await clock.advance('1s');
+    await page.reload();
+    await health.getByText('Repair the chain, which runs dump and the other missing steps in order.').waitFor();
+  });
+
+  test('the dialog of a repair names both a step that is left out, and the omitted times of another', async (t) => {
+    const { client, clock, statuses, pageOf } = await startChainNode(t, { dump: [], upload: ['dump'] });
+    const { callback } = await client.get('key:upload');
+    const timing = { timezone: 'UTC', callback: { url: callback.url } };
+    await client.create({ key: 'rates', schedule: '0 3,5 * * *', ...timing });
+    await client.create({ key: 'report', schedule: '0 4,6 * * *', after: ['dump', 'rates'], ...timing });
+    await client.skip('key:rates');
+    await client.pause('key:upload');
+    await client.pause('key:report');
+    statuses.set('dump', 400);
+    await clock.advance('7h');
+    await client.resume('key:report');
+    const { page } = await openPage(t, browser, pageOf('dump'));
+    await pressInPanel(page, 'Repair …');
+    assert.deepEqual(await readList(page, 'Steps that are left out'), ['upload is paused']);
+    assert.deepEqual(await readList(page, 'Steps to start'), ['dump', 'report']);
+    assert.equal(await page.getByText(/^1 of the runs of report cannot start, because no success of rates/).count(), 1);
+  });
+
   test('a viewer sees the chain, and no action', async (t) => {
     const { url, pageOf } = await startBlockedChain(t);
     const { page } = await openPage(t, browser, `${url}/livez`);

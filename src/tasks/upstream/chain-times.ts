@@ -5,7 +5,7 @@ import { overlaps } from '../occurrences/backfill.ts';
 import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import type { ChainStep } from './chain-steps.ts';
-import { nextNominalMs } from './nominal-times.ts';
+import { lastNominalMs, nextNominalMs } from './nominal-times.ts';
 import { isInherited, isTrialRun } from './upstream.ts';
 
 export interface StepWithRuns extends ChainStep {
@@ -44,7 +44,32 @@ export function listChainTimes(
       else if (hasFirstSchedule && run.trigger !== 'manual') times.set(atMs, toScheduledTime(first, atMs, planner));
     }
   }
+  for (const atMs of listMissedTimesMs(first, steps, planner))
+    if (!times.has(atMs)) times.set(atMs, toScheduledTime(first, atMs, planner));
   return [...times.values()].sort((one, other) => other.atMs - one.atMs);
+}
+
+/** Returns the nominal times of the first step for which a step with its own schedule has found no run. */
+function listMissedTimesMs(
+  first: TaskSummary,
+  steps: readonly StepWithRuns[],
+  planner: SchedulePlanner,
+): readonly number[] {
+  const lacksFirstRun = ({ trigger, upstream = [] }: Execution): boolean =>
+    trigger !== 'manual' &&
+    upstream.some(({ key, state, run }) => key === first.definition.key && state !== 'succeeded' && run === undefined);
+  const lackingMs = steps
+    .filter(({ task }) => !isInherited(task.definition.schedule))
+    .flatMap(({ runs }) => runs.filter(lacksFirstRun).map(nominalMsOf));
+  const timesMs: number[] = [];
+  // The schedule is searched once for each time, however many runs belong to it.
+  for (const atMs of lackingMs.sort((one, other) => other - one)) {
+    if (atMs >= (timesMs.at(-1) ?? Infinity)) continue;
+    const nominalMs = lastNominalMs(first, 0, atMs, planner);
+    if (nominalMs === null) break;
+    timesMs.push(nominalMs);
+  }
+  return timesMs;
 }
 
 export function toScheduledTime(first: TaskSummary, atMs: number, planner: SchedulePlanner): ChainTime {

@@ -200,13 +200,33 @@ test('the printed commands resume a paused first step, and repair the night that
   assert.deepEqual(await listSentBy(() => runSuggested(out)), STEPS);
 });
 
-test('task show of a step with its own schedule names the repair of a night that was missed', async (t) => {
-  const { task, advanceTo, listSentBy } = await startChain(t);
-  await task('update', 'key:upload', '--schedule', '0 3 * * *');
-  await task('skip', 'dump');
-  await advanceTo(at(4, 9));
-  const [, command = ''] = /^next step +"xcron task (.*)" repairs/m.exec((await task('show', 'upload')).out) ?? [];
-  assert.deepEqual(await listSentBy(() => task(...command.replace('DATE', '2027-01-04').split(' '))), STEPS);
+for (const [missed, expected] of [
+  ['dump', STEPS],
+  ['upload', ['upload', 'summary']],
+] as const)
+  test(`if each step has its own schedule, task chain repairs a night that ${missed} has skipped`, async (t) => {
+    const { task, advanceTo, listSentBy } = await startChain(t);
+    await task('update', 'key:upload', '--schedule', '0 3 * * *');
+    await advanceTo(at(4, 9));
+    await task('skip', missed);
+    await advanceTo(at(5, 9));
+    assert.match((await task('show', expected[1])).out, /^next step +"xcron task chain \S+" prints the command/m);
+    const { out } = await task('chain', missed);
+    assert.match(out, /^Due at 2027-01-05T02:00/);
+    assert.deepEqual(await listSentBy(() => runSuggested(out)), expected);
+  });
+
+test('after a stopped repair, no command offers a retry of the run that it has replaced', async (t) => {
+  const { task, listSentBy, failUntil, run } = await startChain(t);
+  await failUntil(at(5, 3));
+  await run('cluster', 'pause');
+  await task('backfill', 'dump', '--chain', '--failed', '--from', '2027-01-04');
+  await task('backfill', 'dump', '--stop');
+  assert.deepEqual(await listSentBy(() => run('cluster', 'resume')), []);
+  assert.match((await task('show', 'upload')).out, /^next step +"xcron task chain key:dump" prints/m);
+  const { out } = await task('chain', 'upload');
+  assert.match(out, /^dump +- +2 +failed, replaced by a repair$/m);
+  assert.deepEqual(await listSentBy(() => runSuggested(out)), ['dump', 'upload']);
 });
 
 test('the printed command repairs the chain of another namespace, if its task was given by id', async (t) => {

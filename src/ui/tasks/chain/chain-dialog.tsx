@@ -71,9 +71,7 @@ const StepKey = ({ step }: { readonly step: { readonly id: string; readonly key:
 );
 
 function Plan({ plan, explanation }: { readonly plan: ChainPlan; readonly explanation: string }) {
-  const { steps, leftOut } = plan;
-  // The warnings repeat `leftOut`. Without it, they name the due times that a step which does start has to omit.
-  const warnings = leftOut.length === 0 ? plan.warnings : [];
+  const { steps, leftOut, warnings } = plan;
   return (
     <>
       {steps.length === 0 ? (

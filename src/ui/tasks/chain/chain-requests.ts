@@ -21,6 +21,7 @@ export type ChainRequest = TrialRequest | RepairRequest;
 export interface ChainPlan {
   readonly steps: readonly { readonly id: string; readonly key: string | null; readonly runs: number }[];
   readonly leftOut: NonNullable<Chain['left_out']>;
+  /** Names the due times that a step which does start has to omit. */
   readonly warnings: readonly string[];
 }
 
@@ -51,7 +52,8 @@ export async function planChainRequest(client: ApiClient, request: ChainRequest)
       ? await sendRepair(client, request, true)
       : await client.get<Chain>(`v1/tasks/${request.taskId}/chain`, { trial: 'true' });
   if (!result.ok) return result;
-  const { steps = [], left_out: leftOut = [], warnings = [] } = result.value;
+  const { steps = [], left_out: leftOut = [] } = result.value;
+  const warnings = steps.flatMap((step) => ('matched' in step ? (step.warnings ?? []) : []));
   const planned = steps.map((step) => ({ id: step.id, key: step.key, runs: 'matched' in step ? step.matched : 1 }));
   return { ok: true, value: { steps: planned, leftOut, warnings } };
 }

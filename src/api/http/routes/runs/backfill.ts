@@ -102,6 +102,11 @@ const backfillResponseSchema = closedObject({
       closedObject({
         ...stepIdentityProperties,
         matched: countSchema('Its due times.'),
+        warnings: Type.Optional(
+          Type.Array(Type.String(), {
+            description: 'Names its other due times, which cannot start. Absent if there are none.',
+          }),
+        ),
       }),
       {
         description: 'With `chain`: the steps that have due times to run, upstream tasks first.',
@@ -204,10 +209,11 @@ async function backfillChain(
   if ('failed' in plan) return plan;
   const { total, steps, leftOut, warnings } = plan;
   const details = {
-    steps: steps.map(({ task, found }) => ({
-      id: task.taskId,
-      key: task.definition.key ?? null,
-      matched: found.count,
+    steps: steps.map((step) => ({
+      id: step.task.taskId,
+      key: step.task.definition.key ?? null,
+      matched: step.found.count,
+      ...(step.warnings.length > 0 && { warnings: [...step.warnings] }),
     })),
     left_out: leftOut.map(toLeftOutJson),
     warnings: [...warnings],

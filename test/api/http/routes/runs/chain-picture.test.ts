@@ -94,3 +94,30 @@ for (const [name, fields] of Object.entries({
     await settle();
     assert.deepEqual(listStates(await picture('dump')), ['dump succeeded', 'upload succeeded']);
   });
+
+test('a paused first step has missed the times for which a step with its own schedule lacks its run', async (t) => {
+  const { put, client, advance, picture } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY });
+  await put('upload', { after: ['dump'], schedule: '0 3,15 * * *' });
+  await advance('01T16:00');
+  await client().pause({ key: 'dump' });
+  await advance('03T16:00');
+  const response = await picture('upload');
+  assert.deepEqual(
+    response.json.times.map(({ at }) => at.slice(8, 16)),
+    ['03T02:00', '02T02:00', '01T02:00'],
+  );
+  assert.deepEqual(listStates(response), ['dump none', 'upload waiting']);
+});
+
+test('a new schedule of the first step adds no time to the past', async (t) => {
+  const { put, client, advance, picture } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY });
+  await put('upload', { after: ['dump'], schedule: '0 4 * * *' });
+  await advance('01T05:00');
+  await client().update({ key: 'dump' }, { schedule: '0 3 * * *' });
+  assert.deepEqual(
+    (await picture('upload')).json.times.map(({ at }) => at.slice(8, 16)),
+    ['01T02:00'],
+  );
+});

@@ -58,6 +58,7 @@ test('a repair leaves out only the blocked times of a step, and a plain backfill
   const repaired = await repair('upload');
   assert.deepEqual([repaired.json.done, repaired.json.left_out], [2, []]);
   assert.match(repaired.json.warnings[0], /^1 of the runs of upload cannot start/);
+  assert.deepEqual(repaired.json.steps[0].warnings, repaired.json.warnings);
   await settle();
   assert.deepEqual(takeCalls(), ['upload 01T02:00', 'upload 03T02:00']);
 });

@@ -30,9 +30,14 @@ import { describeLeftOut, readRequestedSteps, STALE } from './selection.ts';
 
 /** A repair is a backfill with `chain`. It requests only the due times that can start. */
 
+interface RepairStep extends ScannedTask {
+  /** Names its due times that cannot start. */
+  readonly warnings: readonly string[];
+}
+
 export interface RepairPlan {
   /** The steps that have due times to run, upstream tasks first. */
-  readonly steps: readonly ScannedTask[];
+  readonly steps: readonly RepairStep[];
   /** The due times of all steps together. */
   readonly total: BackfillScan;
   readonly leftOut: readonly LeftOutStep[];
@@ -64,22 +69,22 @@ export async function planRepair(
   if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
   const forecasts = read.value;
 
-  const planned: ScannedTask[] = [];
+  const planned: RepairStep[] = [];
   const leftOut = [...selection.leftOut];
-  const warnings = [...describeLeftOut(selection.leftOut)];
   for (const scan of scans) {
     const { task, found } = scan;
     const forecast = forecasts.get(task.taskId);
     if (forecast === undefined) return taskNotFoundError(task.taskId);
     const { runs, spans, blockedCounts } = forecast;
     if (spans.length > BACKFILL_SPANS_MAX) return TOO_MANY_DUE_TIMES;
-    planned.push({ ...scan, found: { ...found, spans, count: runs.length } });
-    warnings.push(...describeBlockedTimes(task, forecast, 'cannot start'));
+    const warnings = describeBlockedTimes(task, forecast, 'cannot start');
+    planned.push({ ...scan, found: { ...found, spans, count: runs.length }, warnings });
     const [blockingKey] = blockedCounts.keys();
     if (runs.length === 0 && blockingKey !== undefined)
       leftOut.push({ task, reason: explainBlockedStep(blockingKey, leftOut) });
   }
   const steps = planned.filter(({ found }) => found.count > 0);
+  const warnings = [...describeLeftOut(selection.leftOut), ...planned.flatMap((step) => step.warnings)];
   return { steps, total: sumScans(planned.map(({ found }) => found)), leftOut, warnings, forecasts };
 }
 
