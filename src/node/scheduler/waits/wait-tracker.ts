@@ -1,5 +1,5 @@
 import { YoungGenerationMap } from '../../../lib/collections/young-map.ts';
-import type { Execution } from '../../../tasks/execution.ts';
+import { type Execution, upstreamReadyAtMs } from '../../../tasks/execution.ts';
 import { isAwaitingRetry } from '../../../tasks/retries/retry-policy.ts';
 import { lastPausedAtMs } from '../../../tasks/runs/preclaim.ts';
 import {
@@ -103,7 +103,9 @@ export class WaitTracker {
       execution !== undefined && (isAwaitingRetry(execution) || execution.attempts.at(-1)?.deferred !== undefined);
     if (!isRetry && nowMs - dueAtMs < RECORDED_WAIT_MIN_MS) return NO_WAITS;
     const record = this.#find({ taskId: task.taskId, run: execution?.run ?? null });
-    const endedAtMs = execution?.attempts.at(-1)?.endedAtMs ?? task.createdAtMs;
+    // A released run can take the queue position of an earlier one, so `dueAtMs` may be from before it was ready.
+    const earliestMs = (execution && upstreamReadyAtMs(execution)) ?? task.createdAtMs;
+    const endedAtMs = execution?.attempts.at(-1)?.endedAtMs ?? earliestMs;
     // The backoff ends when the retry is due, or earlier if it was woken because its target has recovered.
     const wokenAtMs = isRetry ? record?.wokenAtMs : null;
     const readyAtMs = Math.min(dueAtMs, wokenAtMs ?? nowMs, nowMs);
