@@ -35,6 +35,7 @@ export abstract class InvariantChecker {
   /** Called before the model has the event. */
   abstract beforeEvent(event: TaskEvent, decision: AppliedDecision): void;
   afterDecision(_decision: AppliedDecision): void {}
+  afterEntry(_atMs: number): void {}
   abstract listObligations(): readonly Obligation[];
 }
 
@@ -52,6 +53,7 @@ export class LinkChecker {
         if (results[at]?.applied === true) this.#apply({ events, by, atMs, index, conflicts });
         else if (by !== 'schedule') this.#conflicts.set(by, conflicts + 1);
       }
+      for (const checker of this.#checkers) checker.afterEntry(atMs);
     };
   }
 

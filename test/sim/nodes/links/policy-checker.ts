@@ -153,7 +153,9 @@ export class PolicyChecker extends InvariantChecker {
     const hasExpired = soonestMs >= run.dueAtMs + giveUpAfterMs - CONCURRENT_MS;
     const isSatisfied = run.recorded.length > 0 && run.recorded.every(({ state }) => state === 'succeeded');
     const endsMs = this.#listSuccesses(run.recorded).map((one) => one?.success?.endedAtMs ?? 0);
-    const readyAtMs = run.readyAtMs ?? (isSatisfied ? Math.max(run.dueAtMs, ...endsMs) : atMs);
+    // A run from before its task got `after` has never waited, so it was ready at its due time.
+    const isReady = isSatisfied || !run.needsRelease;
+    const readyAtMs = run.readyAtMs ?? (isReady ? Math.max(run.dueAtMs, ...endsMs) : atMs);
     const isTooLate = atMs >= readyAtMs + startWithinMs - CONCURRENT_MS;
     assertRule(hasExpired || isTooLate, RULE, () => `${formatRun(task, run)} is given up too early: ${excerpt}`);
     this.counts[hasExpired ? 'expiredRuns' : 'missedStartDeadlines'] += 1;

@@ -48,6 +48,7 @@ export class ReleaseChecker extends InvariantChecker {
   readonly #keyless = new Map<ModelTask, { readonly sinceMs: number; untilMs: number }>();
   /** The entry and the matching runs of each task's last release. */
   readonly #lastReleases = new Map<ModelTask, string>();
+  readonly #releasedInEntry: Wait[] = [];
 
   beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
     const task = this.model.taskOf(event);
@@ -103,6 +104,7 @@ export class ReleaseChecker extends InvariantChecker {
     }
     if (!isReleased) return;
     this.#countRelease(wait, upstream);
+    this.#releasedInEntry.push(wait);
     if (run.trigger !== 'schedule' || upstream.some(({ executionId }) => executionId === undefined)) return;
     const release = JSON.stringify([index, upstream.map(({ executionId }) => executionId)]);
     assertRule(
@@ -172,8 +174,8 @@ export class ReleaseChecker extends InvariantChecker {
     );
   }
 
-  #checkNoneOutlasts(task: ModelTask, released: ModelRun | undefined, atMs: number): void {
-    if (released?.trigger !== 'schedule') return;
+  #checkNoneOutlasts(task: ModelTask, released: ModelRun, atMs: number): void {
+    if (released.trigger !== 'schedule') return;
     const older = listScheduledRuns(task).filter((run) => isUnstarted(run) && run.dueAtMs < released.dueAtMs);
     // A run that was released later after its due time than this one belongs to a catch-up, which keeps all its runs.
     const isCatchUp = ({ releasedAtMs = atMs, dueAtMs }: ModelRun): boolean =>
@@ -223,10 +225,6 @@ export class ReleaseChecker extends InvariantChecker {
 
   override afterDecision({ atMs, events }: AppliedDecision): void {
     const { nowMs } = this.world;
-    for (const event of events.filter(isRelease)) {
-      const task = this.model.taskOf(event);
-      if (task !== undefined) this.#checkNoneOutlasts(task, task.runs.get(event.run), atMs);
-    }
     for (const task of this.model.live) {
       trackUntil(this.#busyUntilMs, task, isBusy(task), nowMs);
       const { after } = task.definition;
@@ -244,6 +242,11 @@ export class ReleaseChecker extends InvariantChecker {
       if (after !== undefined && preclaimed !== undefined)
         assertRule(false, 'Starts After Its Upstream', () => `${formatRun(task, preclaimed)} stays preclaimed`);
     }
+  }
+
+  /** Of the runs that one entry releases, only the last skips the older ones. No claim can come between them. */
+  override afterEntry(atMs: number): void {
+    for (const { task, run } of this.#releasedInEntry.splice(0)) this.#checkNoneOutlasts(task, run, atMs);
   }
 
   /** Whether the event may change what the upstream tasks mean for a waiting run. A catch-up has many of both. */

@@ -1,9 +1,9 @@
 import type { TaskEvent } from '../../../../src/tasks/evolve/event.ts';
 import { clipSpan, readLedger } from '../../../../src/tasks/ledger/ledger.ts';
-import type { TaskDefinition } from '../../../../src/tasks/task.ts';
+import type { DueSpan, TaskDefinition } from '../../../../src/tasks/task.ts';
 import { assertRule } from '../../checks/rule.ts';
 import { type AppliedDecision, InvariantChecker, type Obligation } from './link-checker.ts';
-import { formatTimes, nextDueMs, restrictionsOf, toOccurrence } from './schedule-times.ts';
+import { formatTimes, isDayOff, nextDueMs, restrictionsOf, toOccurrence } from './schedule-times.ts';
 import {
   CONCURRENT_MS,
   formatTask,
@@ -24,6 +24,8 @@ const CONFLICTS_MAX = 4;
 interface Inheritance {
   readonly source: ModelTask;
   readonly sinceMs: number;
+  /** The jitter that the schedule had then. */
+  readonly jitterMs: number;
 }
 
 /**
@@ -38,9 +40,12 @@ export class ScheduleChecker extends InvariantChecker {
   /** The last decision that has changed what the task inherits, or has given it a due time again. */
   readonly #relinks = new Map<ModelTask, AppliedDecision>();
   readonly #resumedAtMs = new Map<ModelTask, number>();
+  /** The times that were overdue when a calendar changed. */
+  readonly #overdueAtCalendarChanges = new Map<ModelTask, readonly DueSpan[]>();
 
   beforeEvent(event: TaskEvent, decision: AppliedDecision): void {
     const { atMs, by } = decision;
+    if (event.type === 'CalendarSet') this.#recordOverdueTimes(atMs);
     const task = this.model.taskOf(event);
     if (task === undefined) return;
     if (relinks(task, event)) this.#relinks.set(task, decision);
@@ -61,6 +66,23 @@ export class ScheduleChecker extends InvariantChecker {
       this.#excusedMs.set(task, [...(this.#excusedMs.get(task) ?? []), ...listNominalTimes(event.occurrences)]);
   }
 
+  #recordOverdueTimes(atMs: number): void {
+    for (const task of this.model.live) {
+      if (task.nextAtMs === null || task.nextAtMs > atMs) continue;
+      const earlier = this.#overdueAtCalendarChanges.get(task) ?? [];
+      this.#overdueAtCalendarChanges.set(task, [...earlier, { fromMs: task.nextAtMs, throughMs: atMs }]);
+    }
+  }
+
+  /** The ledger lists overdue times by the new calendar ("Edits while runs are waiting" in docs/known-issues.md). */
+  #becameDayOffWhileOverdue(task: ModelTask, dueAtMs: number): boolean {
+    const spans = this.#overdueAtCalendarChanges.get(task) ?? [];
+    return spans.some(({ fromMs, throughMs }) => {
+      const epoch = task.epochs.find((one) => one.fromMs === throughMs);
+      return fromMs <= dueAtMs && dueAtMs <= throughMs && epoch !== undefined && isDayOff(epoch.schedule, dueAtMs);
+    });
+  }
+
   override afterDecision(decision: AppliedDecision): void {
     if (!decision.events.some(({ type }) => ['TaskCreated', 'TaskUpdated', 'TaskCancelled'].includes(type))) return;
     const { live } = this.model;
@@ -77,7 +99,11 @@ export class ScheduleChecker extends InvariantChecker {
       const source = this.#findSource(task);
       if (source === undefined || !hasSameTimes(task, source)) this.#inheritances.delete(task);
       else if (this.#inheritances.get(task)?.source !== source)
-        this.#inheritances.set(task, { source, sinceMs: this.world.nowMs });
+        this.#inheritances.set(task, {
+          source,
+          sinceMs: this.world.nowMs,
+          jitterMs: restrictionsOf(task.schedule).jitter?.ms ?? 0,
+        });
     }
   }
 
@@ -138,7 +164,8 @@ export class ScheduleChecker extends InvariantChecker {
       for (let atMs = nextDueMs(schedule, startMs); atMs < endMs; atMs = nextDueMs(schedule, atMs))
         if (!isAccounted(toOccurrence(schedule, atMs).nominalMs)) lostMs.push(atMs);
     }
-    return lostMs.map((atMs) => ({
+    const unexcusedMs = lostMs.filter((atMs) => !this.#becameDayOffWhileOverdue(task, atMs));
+    return unexcusedMs.map((atMs) => ({
       rule: 'One Run A Due Time',
       text: `${formatTask(task)} has neither a run nor a ledger record for ${formatTime(atMs)}`,
     }));
@@ -148,8 +175,7 @@ export class ScheduleChecker extends InvariantChecker {
   #listUnopenedTimes(task: ModelTask): readonly Obligation[] {
     const inheritance = this.#inheritances.get(task);
     if (inheritance === undefined) return [];
-    const jitterMs = restrictionsOf(task.schedule).jitter?.ms ?? 0;
-    const changesMs = [inheritance.sinceMs + jitterMs, this.#resumedAtMs.get(task) ?? 0, task.reopenedAtMs];
+    const changesMs = [inheritance.sinceMs + inheritance.jitterMs, this.#resumedAtMs.get(task) ?? 0, task.reopenedAtMs];
     const sinceMs = Math.max(...changesMs) + CONCURRENT_MS;
     const accounted = new Set([
       ...listRuns(task).map(({ nominalMs }) => nominalMs),
