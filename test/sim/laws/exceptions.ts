@@ -106,6 +106,11 @@ export const EXCEPTIONS = {
   manualRunOutsideSchedule: { page: 'tasks.md', quote: 'To add one run outside the schedule' },
   manualRunUsesLimit: { page: 'tasks.md', quote: "It still waits for the task's [`limit`](limits.md)." },
   queuedRunWaits: { page: 'schedules.md', quote: '| `queue` | The new run waits.' },
+  skipWaitsForChain: {
+    page: 'dependencies.md',
+    quote:
+      "While a run of a trial or a repair is unfinished, its task's `overlap: skip` acts like `queue`, so several held due times merge into one, and a trial that keeps retrying holds tonight's run.",
+  },
   restoreForgetsHistory: { page: 'tasks.md', quote: "It does not get the old task's history" },
   cancelledTaskComesBack: {
     page: 'tasks.md',

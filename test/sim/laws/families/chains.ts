@@ -48,7 +48,8 @@ function assertNoRepetition(checked: readonly Call[], all: readonly Call[]): voi
 
 /** `overlap: skip` acts like `queue` while the run of a trial is open (U12). */
 const waitsForTrial = (scenario: Scenario): boolean =>
-  isExcused('queuedRunWaits', usesField(scenario, 'overlap', 'queue') || usesField(scenario, 'overlap', 'skip'));
+  isExcused('queuedRunWaits', usesField(scenario, 'overlap', 'queue')) ||
+  isExcused('skipWaitsForChain', usesField(scenario, 'overlap', 'skip'));
 
 interface TrialChoice {
   readonly first: Key;
