@@ -185,6 +185,7 @@ describe('a chain in the dashboard', () => {
     const { page } = await openPage(t, browser, pageOf('dump'));
     await pressInPanel(page, 'Repair …');
     assert.deepEqual(await readList(page, 'Steps that are left out'), ['upload is paused']);
+    assert.equal(await page.getByText('Resume each paused step to let it run.').count(), 1);
     assert.deepEqual(await readList(page, 'Steps to start'), ['dump', 'report']);
     assert.equal(await page.getByText(/^1 of the runs of report cannot start, because no success of rates/).count(), 1);
   });

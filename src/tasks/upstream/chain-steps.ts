@@ -1,6 +1,7 @@
 /** A chain is a task and the unfinished tasks that run after it, directly or not. These rules order and select its steps. */
 
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import { isLaterTaskId } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import { nextNominalMs } from './nominal-times.ts';
 import { isInherited } from './upstream.ts';
@@ -34,10 +35,10 @@ export interface StepSelection {
 /** The last step of a chain needs no key. */
 export const formatStepName = ({ definition, taskId }: TaskSummary): string => definition.key ?? taskId;
 
-/** Sorts the tasks by depth, so that each comes after its upstream tasks. */
+/** Sorts the tasks by depth, so that each comes after its upstream tasks, and then by age. */
 export function orderSteps(tasks: readonly ChainTask[]): readonly ChainStep[] {
   const steps: ChainStep[] = [];
-  let unplaced = tasks;
+  let unplaced = tasks.toSorted((one, other) => (isLaterTaskId(one.task.taskId, other.task.taskId) ? 1 : -1));
   // Writes refuse cycles, but the tasks were not read at one instant.
   for (let depth = 0; unplaced.length > 0 && depth < tasks.length; depth += 1) {
     const keys = new Set(unplaced.map(({ task }) => task.definition.key));

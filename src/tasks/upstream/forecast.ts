@@ -94,19 +94,20 @@ export interface BackfillForecast {
   readonly runs: readonly Execution[];
   /** Their due times. */
   readonly spans: readonly DueSpan[];
-  /** How many due times each upstream key blocks. */
-  readonly blockedCounts: ReadonlyMap<string, number>;
+  /** How many due times each upstream key blocks, and the first of them. */
+  readonly blockedTimes: ReadonlyMap<string, { readonly count: number; readonly firstMs: number }>;
 }
 
 /** Each item of `checkedSpans` holds consecutive due times. A blocked one splits its span. */
 export function summarizeDueTimes(checkedSpans: readonly (readonly CheckedDueTime[])[]): BackfillForecast {
   const runs: Execution[] = [];
   const spans: DueSpan[] = [];
-  const blockedCounts = new Map<string, number>();
+  const blockedTimes = new Map<string, { count: number; firstMs: number }>();
   for (const checked of checkedSpans) {
     for (const [at, { run, blockingKey }] of checked.entries()) {
       if (blockingKey !== null) {
-        blockedCounts.set(blockingKey, (blockedCounts.get(blockingKey) ?? 0) + 1);
+        const { count = 0, firstMs = run.scheduledAtMs } = blockedTimes.get(blockingKey) ?? {};
+        blockedTimes.set(blockingKey, { count: count + 1, firstMs });
         continue;
       }
       const extended = checked[at - 1]?.blockingKey === null ? spans.pop() : undefined;
@@ -114,5 +115,5 @@ export function summarizeDueTimes(checkedSpans: readonly (readonly CheckedDueTim
       runs.push(run);
     }
   }
-  return { runs, spans, blockedCounts };
+  return { runs, spans, blockedTimes };
 }

@@ -245,3 +245,31 @@ test('outside a chain, task retry of a skipped run prints a plain backfill', asy
   const { err } = await task('retry', 'summary', '1');
   assert.deepEqual(await listSentBy(() => runSuggested(err)), ['summary']);
 });
+
+test('a repair says that the waiting runs follow, and how to follow it', async (t) => {
+  const { task, failUntil } = await startChain(t);
+  await failUntil(at(4, 9));
+  const repair = ['backfill', 'dump', '--chain', '--failed', '--from', '1d'];
+  assert.doesNotMatch((await task(...repair, '--dry-run')).out, /To follow/);
+  const { out } = await task(...repair);
+  assert.match(out, /waiting runs follow.*\nTo follow it: xcron task chain dump --at 2027-01-04T02:00/);
+  await runSuggested(out);
+});
+
+test('task chain prints the command that resumes a step that was paused while its run waits', async (t) => {
+  const { task, listSentBy, failUntil } = await startChain(t);
+  await failUntil(at(4, 9));
+  await task('pause', 'upload');
+  assert.deepEqual(await listSentBy(() => task('retry', 'dump', '1')), ['dump']);
+  const { out } = await task('chain', 'dump');
+  assert.deepEqual(await listSentBy(() => runSuggested(out)), ['upload', 'summary']);
+});
+
+for (const run of [['1'], []])
+  test(`${['task retry dump', ...run].join(' ')} prints the repair of the steps that were skipped`, async (t) => {
+    const { task, advanceTo, listSentBy, failUntil } = await startChain(t);
+    await failUntil(at(4, 9));
+    await advanceTo(at(5, 9));
+    const sent = await listSentBy(async () => runSuggested((await task('retry', 'dump', ...run)).err));
+    assert.deepEqual(sent, STEPS);
+  });

@@ -98,6 +98,9 @@ function Plan({ plan, explanation }: { readonly plan: ChainPlan; readonly explan
               </li>
             ))}
           </ul>
+          {leftOut.some(({ reason }) => /^is .*paused/.test(reason)) ? (
+            <p>Resume each paused step to let it run.</p>
+          ) : null}
         </Alert>
       )}
       {warnings.map((warning) => (

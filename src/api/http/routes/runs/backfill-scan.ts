@@ -17,6 +17,7 @@ import { formatStepName } from '../../../../tasks/upstream/chain-steps.ts';
 import type { BackfillForecast } from '../../../../tasks/upstream/forecast.ts';
 import { BACKFILL_BATCH_SIZE, EXECUTION_PAGE_ITEMS_MAX } from '../../limits.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
+import { toTimestamp } from '../../responses/task-json.ts';
 
 /** Finds the due times that a backfill of one task would run. */
 
@@ -92,12 +93,12 @@ export const toBackfillCommand = ({ task, range, found }: ScannedTask): Backfill
 
 export function describeBlockedTimes(
   task: TaskSummary,
-  { blockedCounts }: BackfillForecast,
+  { blockedTimes }: BackfillForecast,
   outcome: 'cannot start' | 'will be cancelled',
 ): readonly string[] {
   const name = formatStepName(task);
-  return [...blockedCounts].map(
-    ([key, count]) =>
-      `${count} of the runs of ${name} ${outcome}, because no success of ${key} is on record for their times`,
+  return [...blockedTimes].map(
+    ([key, { count, firstMs }]) =>
+      `${count} of the runs of ${name} ${outcome}, because no success of ${key} is on record for their times (first: ${toTimestamp(firstMs)})`,
   );
 }

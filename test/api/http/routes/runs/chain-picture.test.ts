@@ -121,3 +121,22 @@ test('a new schedule of the first step adds no time to the past', async (t) => {
     ['01T02:00'],
   );
 });
+
+test('the order of the steps is the same for each of them, whatever blocks it', async (t) => {
+  const { put, statuses, advance, picture } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY });
+  for (const key of ['upload', 'verify']) await put(key, { after: ['dump'] });
+  await put('prune', { after: ['upload', 'verify'] });
+  statuses.verify = 500;
+  await advance('01T03:00');
+  const keys = ['dump', 'upload', 'verify', 'prune'];
+  for (const key of keys) assert.deepEqual(listKeys(await picture(key)), keys);
+});
+
+test('a date selects the time of that day in the time zone of the first step', async (t) => {
+  const { put, advance, picture } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY, timezone: 'Asia/Tokyo' });
+  await put('upload', { after: ['dump'] });
+  await advance('03T20:00');
+  assert.equal((await picture('upload', '2027-03-03')).json.time?.at, '2027-03-02T17:00:00.000Z');
+});

@@ -57,7 +57,7 @@ test('a repair leaves out only the blocked times of a step, and a plain backfill
   assert.deepEqual([plain.json.steps, plain.json.left_out], [undefined, undefined]);
   const repaired = await repair('upload');
   assert.deepEqual([repaired.json.done, repaired.json.left_out], [2, []]);
-  assert.match(repaired.json.warnings[0], /^1 of the runs of upload cannot start/);
+  assert.match(repaired.json.warnings[0], /^1 of the runs of upload cannot start.*2027-03-02T02:00/);
   assert.deepEqual(repaired.json.steps[0].warnings, repaired.json.warnings);
   await settle();
   assert.deepEqual(takeCalls(), ['upload 01T02:00', 'upload 03T02:00']);
@@ -110,4 +110,23 @@ test('a step without due times does not count against the limit', async (t) => {
   await put('yearly', { after: ['dump'], schedule: '0 4 1 1 *' });
   await advance('01T03:00');
   assert.partialDeepStrictEqual((await repair('dump', { limit: 1 })).json, { matched: 0, ran_already: 1 });
+});
+
+test('a repair that leaves waiting runs blocked names the task at which to start', async (t) => {
+  const { put, statuses, advance, repair } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY });
+  await put('upload', { after: ['dump'] });
+  await put('prune', { after: ['upload'] });
+  statuses.dump = 500;
+  await advance('01T03:00');
+  for (const [key, failed] of [
+    ['upload', true],
+    ['prune', true],
+    ['dump', false],
+  ] as const) {
+    const { warnings } = (await repair(key, { failed })).json;
+    assert.equal(warnings.length, 1, key);
+    assert.match(warnings[0], /due at 2027-03-01T02:00.* stays blocked by dump: start the repair .* at dump/);
+  }
+  assert.deepEqual((await repair('dump')).json.warnings, []);
 });

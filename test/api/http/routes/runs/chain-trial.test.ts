@@ -76,6 +76,7 @@ test('a trial and its preview get the same refusals, and nothing runs', async (t
   await assertBothRefused('upload', 'chain_blocked', /runs after dump/);
   await advance('01T05:00');
   await assertBothRefused('dump', 'chain_busy', /step upload/);
+  for (const key of ['upload', 'prune']) await assertBothRefused(key, 'chain_busy', /repair the chain/);
   assertRefused(await send(`${urlOf('dump')}/run`, { chain: true, body: 'x' }), 'validation_failed', /"\/body"/);
   await client().pause({ key: 'dump' });
   await assertBothRefused('dump', 'task_paused', /resume/);
@@ -106,7 +107,7 @@ for (const header of ['idempotency-key', 'xcron-request-id'])
     await assertReplayed('chain_busy');
     statuses.dump = 500;
     await client().run({ key: 'dump' });
-    await assertReplayed('chain_blocked');
+    await assertReplayed('chain_busy');
     await client().pause({ key: 'upload' });
     await assertReplayed('task_paused');
     assert.deepEqual([(await runs('upload')).length, (await runs('prune')).length], [1, 1]);

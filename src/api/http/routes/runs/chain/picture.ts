@@ -1,6 +1,8 @@
 import { type Static, Type } from 'typebox';
 import type { SchedulerNode } from '../../../../../node/api.ts';
 import type { Reader } from '../../../../../node/service/reads/dispatcher.ts';
+import { findZone, UTC_ZONE } from '../../../../../schedule/zones/time-zone.ts';
+import { getScheduleTimeZone } from '../../../../../tasks/decide/decide.ts';
 import type { Execution } from '../../../../../tasks/execution.ts';
 import { nextPollAtMs } from '../../../../../tasks/occurrences/due-times.ts';
 import type { TaskSummary } from '../../../../../tasks/task-summary.ts';
@@ -19,13 +21,20 @@ import {
   countSchema,
   nullable,
   nullableObject,
+  optionalText,
   timestampOrNull,
   timestampSchema,
 } from '../../../../admin/schema-builders.ts';
 import { CHAIN_RUNS_MAX, CHAIN_STEPS_MAX } from '../../../limits.ts';
-import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../../requests/task-draft.ts';
+import { endOf, startOf } from '../../../requests/report-period.ts';
 import { findTaskSummary } from '../../../requests/task-lookup.ts';
-import { enumSchema, instantSchema } from '../../../requests/task-schema.ts';
+import { enumSchema } from '../../../requests/task-schema.ts';
+import {
+  INVALID_TIME_BOUND_MESSAGE,
+  parseTimeBound,
+  TIME_BOUND_CHARS_MAX,
+  type TimeBound,
+} from '../../../requests/time-bound.ts';
 import { type ApiError, fieldError, unavailableError } from '../../../responses/api-error.ts';
 import { jsonResponse } from '../../../responses/checked-json.ts';
 import { executionSchema } from '../../../responses/schemas.ts';
@@ -79,7 +88,10 @@ export const readChainRoute = defineRoute({
   path: '/v1/tasks/{task_id}/chain',
   summary: 'Show the chain that a task belongs to, with the run of each step for one time',
   query: closedObject({
-    at: Type.Optional(instantSchema('One of `times`. The default is the newest.')),
+    at: optionalText(
+      TIME_BOUND_CHARS_MAX,
+      'One of `times`, or its date in the time zone of the first step. The default is the newest.',
+    ),
     trial: Type.Optional(
       enumSchema(
         ['true', 'false'],
@@ -91,22 +103,22 @@ export const readChainRoute = defineRoute({
   errors: ['task_not_found', 'task_finished', 'task_paused', 'chain_busy', 'chain_blocked', 'feature_level_too_low'],
   async handle(request, context) {
     const { at, trial } = request.query as { readonly at?: string; readonly trial?: string };
-    const atMs = at === undefined ? undefined : parseRfc3339(at);
-    if (atMs === null) return fieldError('validation_failed', '/at', INVALID_INSTANT_MESSAGE);
+    const bound = at === undefined ? undefined : parseTimeBound(at, context.clock.nowMs());
+    if (bound === null) return fieldError('validation_failed', '/at', INVALID_TIME_BOUND_MESSAGE);
     const task = await findTaskSummary(request, context.node);
     if ('failed' in task) return task;
     if (trial === 'true') {
       const selection = await previewTrial(task, context);
       return 'failed' in selection ? selection : jsonResponse(chainSchema, toPreviewJson(selection));
     }
-    const picture = await readPicture(task, atMs, context.node);
+    const picture = await readPicture(task, bound, context.node);
     return 'failed' in picture ? picture : jsonResponse(chainSchema, picture);
   },
 });
 
 async function readPicture(
   task: TaskSummary,
-  atMs: number | undefined,
+  bound: TimeBound | undefined,
   node: SchedulerNode,
 ): Promise<ChainJson | ApiError> {
   const { planner } = node;
@@ -120,8 +132,7 @@ async function readPicture(
 
   const first = steps[0]?.task ?? task;
   const times = listChainTimes(first, steps, planner);
-  const time =
-    atMs === undefined ? times[0] : (times.find((one) => one.atMs === atMs) ?? toScheduledTime(first, atMs, planner));
+  const time = bound === undefined ? times[0] : selectTime(bound, times, first, node);
   const findStatus = (step: StepWithRuns): StepStatus =>
     time === undefined ? { run: null, dueAtMs: nextPollAtMs(step.task) } : findStepStatus(step, time, first, planner);
   return {
@@ -130,6 +141,19 @@ async function readPicture(
     steps: steps.map((step) => toStepJson(step, findStatus(step))),
     truncated: isTruncated,
   };
+}
+
+/** A date selects its newest scheduled time, or else its newest trial. */
+function selectTime(
+  bound: TimeBound,
+  times: readonly ChainTime[],
+  first: TaskSummary,
+  { planner }: SchedulerNode,
+): ChainTime {
+  const zone = findZone(getScheduleTimeZone(first.definition.schedule) ?? 'UTC') ?? UTC_ZONE;
+  const [fromMs, toMs] = [startOf(bound, zone), endOf(bound, zone)];
+  const found = times.filter(({ atMs }) => atMs === fromMs || (fromMs < atMs && atMs < toMs));
+  return found.find(({ isTrial }) => !isTrial) ?? found[0] ?? toScheduledTime(first, fromMs, planner);
 }
 
 async function addRuns(chain: readonly ChainStep[], node: Reader): Promise<readonly StepWithRuns[] | ApiError> {

@@ -26,6 +26,7 @@ import {
   scanTask,
   toBackfillCommand,
 } from '../backfill-scan.ts';
+import { describeBlockedWaits } from './blocked-waits.ts';
 import { describeLeftOut, readRequestedSteps, STALE } from './selection.ts';
 
 /** A repair is a backfill with `chain`. It requests only the due times that can start. */
@@ -75,16 +76,18 @@ export async function planRepair(
     const { task, found } = scan;
     const forecast = forecasts.get(task.taskId);
     if (forecast === undefined) return taskNotFoundError(task.taskId);
-    const { runs, spans, blockedCounts } = forecast;
+    const { runs, spans, blockedTimes } = forecast;
     if (spans.length > BACKFILL_SPANS_MAX) return TOO_MANY_DUE_TIMES;
     const warnings = describeBlockedTimes(task, forecast, 'cannot start');
     planned.push({ ...scan, found: { ...found, spans, count: runs.length }, warnings });
-    const [blockingKey] = blockedCounts.keys();
+    const [blockingKey] = blockedTimes.keys();
     if (runs.length === 0 && blockingKey !== undefined)
       leftOut.push({ task, reason: explainBlockedStep(blockingKey, leftOut) });
   }
   const steps = planned.filter(({ found }) => found.count > 0);
-  const warnings = [...describeLeftOut(selection.leftOut), ...planned.flatMap((step) => step.warnings)];
+  const blocked = await describeBlockedWaits(first, selection.steps, steps, node);
+  if ('failed' in blocked) return blocked;
+  const warnings = [...describeLeftOut(selection.leftOut), ...planned.flatMap((step) => step.warnings), ...blocked];
   return { steps, total: sumScans(planned.map(({ found }) => found)), leftOut, warnings, forecasts };
 }
 

@@ -55,8 +55,11 @@ async function selectTrialSteps(first: TaskSummary, { node, clock }: ApiContext)
 
   const firstKey = blockingKeys.get(first.taskId) ?? null;
   if (firstKey !== null) {
-    const detail = `the task runs after ${firstKey}, whose latest run has not succeeded: start the chain there`;
-    return apiError('chain_blocked', detail);
+    const cause = `the task runs after ${firstKey}, whose latest run has not succeeded`;
+    // A trial from the upstream task would be refused too, because of the waiting run.
+    return selectSteps(steps).steps.some(({ task }) => task.awaitingRuns !== undefined)
+      ? apiError('chain_busy', `${cause}, and a step has a waiting run: repair the chain instead`)
+      : apiError('chain_blocked', `${cause}: start the chain there`);
   }
   const nowMs = clock.nowMs();
   return selectSteps(steps, (task) => {
