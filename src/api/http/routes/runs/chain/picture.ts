@@ -151,7 +151,8 @@ function selectTime(
   { planner }: SchedulerNode,
 ): ChainTime {
   const zone = findZone(getScheduleTimeZone(first.definition.schedule) ?? 'UTC') ?? UTC_ZONE;
-  const [fromMs, toMs] = [startOf(bound, zone), endOf(bound, zone)];
+  const fromMs = startOf(bound, zone);
+  const toMs = endOf(bound, zone);
   const found = times.filter(({ atMs }) => atMs === fromMs || (fromMs < atMs && atMs < toMs));
   return found.find(({ isTrial }) => !isTrial) ?? found[0] ?? toScheduledTime(first, fromMs, planner);
 }
