@@ -27,6 +27,10 @@ test('a run that takes the queue position of an earlier one records none of its 
   await assertLinksMeet(70153, ['supersededSkips']);
 });
 
+test('U1: a task that gets jitter at its max_runs does not regain the time of its last run', async () => {
+  await assertLinksMeet(910051, ['endedByMaxRuns']);
+});
+
 test('U1: a task that switches to `@after` with the same times keeps its overdue due times', async () => {
   await assertLinksHold(1005);
 });

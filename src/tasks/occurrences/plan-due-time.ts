@@ -1,6 +1,7 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { OccurrenceSpan, Schedule } from '../../schedule/types.ts';
 import { createEndedRefusal, type Refusal, type TaskDraft } from '../decide/command.ts';
+import type { OccurrencePlan } from '../evolve/event.ts';
 import { consumeOccurrences } from '../evolve/evolve-occurrences.ts';
 import type { Execution } from '../execution.ts';
 import type { PastInstantPolicy } from '../fields/choices.ts';
@@ -123,12 +124,8 @@ export function planUpdatedSchedule(
     const instant = planInstant(nextAtMs, lastTakenAtMs, nowMs, ifPast);
     return instant.ok ? ok({ ...instant.value, plan: {}, skipped: [], unsent: paused }) : instant;
   }
-  const isTracked = shiftsRuns(before) || shiftsRuns(schedule) || task.consumed !== undefined;
-  const unmoved = (nextAtMs: number | null) => {
-    const consumed = isTracked ? { consumed: findConsumed(task, withdrawn, planner) } : {};
-    const carried = task.carried === undefined ? {} : { carried: task.carried };
-    return ok({ nextAtMs, plan: { ...consumed, ...carried }, skipped: [], unsent: [] });
-  };
+  const unmoved = (nextAtMs: number | null) =>
+    ok({ nextAtMs, plan: planUnmoved(task, schedule, withdrawn, planner), skipped: [], unsent: [] });
   // If the schedule is unchanged, all overdue times stay due. Older members take another spelling for a change, which
   // ends those times (`restrictToCurrentSchedule`), so they must then be recorded as missed.
   const isRespelled = before.format !== schedule.format && !isInherited(before) && !isInherited(schedule);
@@ -157,6 +154,19 @@ export function planUpdatedSchedule(
   if (planned.nextAtMs === null) return NO_DUE_TIME;
   const plan = planned.plan.carried === undefined ? planned.plan : consumePast(planned, task, schedule, context);
   return ok({ ...planned, plan, unsent: paused });
+}
+
+/** The plan of a change that moves no pending run. The new schedule must still not repeat a consumed occurrence. */
+export function planUnmoved(
+  task: Task,
+  schedule: Schedule,
+  withdrawn: readonly Execution[],
+  planner: SchedulePlanner,
+): OccurrencePlan {
+  const isTracked = shiftsRuns(task.definition.schedule) || shiftsRuns(schedule) || task.consumed !== undefined;
+  const consumed = isTracked ? { consumed: findConsumed(task, withdrawn, planner) } : {};
+  const carried = task.carried === undefined ? {} : { carried: task.carried };
+  return { ...consumed, ...carried };
 }
 
 /** Consumes the past occurrences of a new schedule, so that they cannot follow or supersede a carried run. */
