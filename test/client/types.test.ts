@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { buildOpenApiDocument } from '../../src/api/http/openapi.ts';
 import { BASE_ROUTES } from '../../src/api/http/routes/api-routes.ts';
+import { schedulePlanner } from '../../src/node/scheduler/schedule-planner.ts';
 import { DEFAULT_RETRY_POLICY } from '../../src/tasks/limits.ts';
 import { addNotifications } from '../../src/tasks/notifications/notification.ts';
 import {
@@ -81,7 +82,7 @@ function failureNotificationBody(): string | null {
   scenario.after(60_000).claim();
   const { task, nowMs } = scenario;
   const [decision = assert.fail()] = decideOutcome(task, scenario.run(1), responseOutcome(500), { nowMs, random: 0 });
-  const context = { nowMs, common: { url: null }, nextTaskId: () => '2' as TaskId };
+  const context = { nowMs, planner: schedulePlanner, common: { url: null }, nextTaskId: () => '2' as TaskId };
   const notification = addNotifications(decision, task, scenario.run(1), context).events.find(
     ({ type }) => type === 'TaskCreated',
   );

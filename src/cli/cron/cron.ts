@@ -109,6 +109,8 @@ async function runWithEmbeddedNode(options: CronOptions, context: CommandContext
   return nodeCode || runnerCode;
 }
 
+const formatAlertAfter = (runs = 1): string | null => (runs === 1 ? null : `${runs} failed runs in a row`);
+
 function printPreview(crontab: Crontab, terminal: Terminal): void {
   const hasSeveralFiles = new Set(crontab.lines.map(({ path }) => path)).size > 1;
   for (const entry of crontab.lines) {
@@ -127,6 +129,7 @@ function printPreview(crontab: Crontab, terminal: Terminal): void {
       command,
       input,
       alerts: schedule === null ? null : entry.mailUrl,
+      'alert at': schedule === null ? null : formatAlertAfter(entry.settings.alert_after),
       when,
       after: entry.settings.after?.join(', '),
       next: next.map(({ local }) => local).join(', '),

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import type { NotificationConfig } from '../../../src/tasks/fields/notification-field.ts';
 import type { LogDecision } from '../../../src/tasks/log/entry.ts';
@@ -43,6 +44,7 @@ export class GroupScenario extends Scenario {
     };
     const context = {
       nowMs,
+      planner: schedulePlanner,
       level,
       common: this.common,
       onUnsupported: (subject: string) => this.unsupported.push(subject),

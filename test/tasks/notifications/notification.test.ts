@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { NotificationConfig } from '../../../src/tasks/fields/notification-field.ts';
 import type { ApplyResult, LogDecision } from '../../../src/tasks/log/entry.ts';
 import { addNotifications } from '../../../src/tasks/notifications/notification.ts';
@@ -22,7 +23,7 @@ class NotificationScenario extends Scenario {
       last = nextTaskId(last, this.nowMs, 0);
       return last;
     };
-    const context = { nowMs: this.nowMs, common: this.common, nextTaskId: nextId };
+    const context = { nowMs: this.nowMs, planner: schedulePlanner, common: this.common, nextTaskId: nextId };
     const pairs = decideOutcome(this.task, this.run(run), outcome, { nowMs: this.nowMs, random: 0 });
     return pairs.map((decision) => addNotifications(decision, this.task, this.run(run), context));
   }

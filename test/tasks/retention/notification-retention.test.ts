@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { encodeTaskDefinition } from '../../../src/store/state/rows/rows.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
@@ -30,7 +31,7 @@ function notify(fields: Partial<TaskDraft>, status = 200, level: number = FEATUR
     level,
   });
   given.taskId = nextTaskId(task.taskId, nowMs, 0);
-  const context = { nowMs, level, common: { url: null }, nextTaskId: () => given.taskId };
+  const context = { nowMs, level, planner: schedulePlanner, common: { url: null }, nextTaskId: () => given.taskId };
   given.apply(addNotifications(decision, task, given.state.execution(task.taskId, 1) ?? assert.fail(), context));
   return given;
 }

@@ -67,6 +67,15 @@ export class AlertWatchList {
   }
 
   /**
+   * Checks a task that counts towards `alert_after`. A failure, an update or a due time without a run can bring its alert
+   * forward, and none of them needs a run that waits for a retry.
+   */
+  scheduleThresholdCheck(task: Task, nowMs: number): void {
+    if (task.failedRuns === undefined || !mayAlertOnStall(task)) return;
+    this.stallChecks.setIfEarlier({ taskId: task.taskId, run: null }, nowMs + STALL_CHECK_DELAY_MS);
+  }
+
+  /**
    * Allows another backlog alert once a run has got its OAuth token after all. A route stays up while its token endpoint
    * is down, so no recovery of the route does that.
    */

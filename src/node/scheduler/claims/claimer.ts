@@ -122,6 +122,8 @@ export class Claimer {
     const execution = run === null ? undefined : entities.execution(taskId, run);
     if (run !== null && (execution === undefined || awaitsUpstream(execution))) return null;
     const { app, job } = destinationOf(definition);
+    // A new leader may see no event of a task that is stuck, but it evaluates its due time.
+    this.#parts.watchList.scheduleThresholdCheck(task, context.nowMs);
     const found = { task, execution, app, job, meta: entities.meta() };
     const correction = this.#decideCorrection(found, context);
     if (correction !== null) return this.#propose(queued.position, correction, task, execution);

@@ -26,6 +26,12 @@ export class PositionTimers {
     if (Number.isFinite(atMs)) this.#heap.push(this.#store.add({ taskId, run, dueAtMs: atMs }, 0));
   }
 
+  /** Sets the time of a run, unless it has an earlier one. */
+  setIfEarlier(ref: QueuedRef, atMs: number): void {
+    const existing = this.#store.find(ref.taskId, ref.run);
+    if (existing === NO_ENTRY || atMs < this.#store.dueAtMs(existing)) this.set(ref, atMs);
+  }
+
   /** Removes and returns the earliest runs whose time has come. */
   takeDue(nowMs: number, countMax: number): readonly QueuePosition[] {
     const due: QueuePosition[] = [];

@@ -1,4 +1,5 @@
 import { type EntityStore, requireTask } from '../../entities.ts';
+import { markFailedRunsReported } from '../../notifications/failed-runs.ts';
 import { storeSuccessDeadline } from '../../notifications/monitored-tasks.ts';
 import { applyObservedOutages, applyTargetChanges, recordBacklogNotified } from '../../retries/recorded-outages.ts';
 import type { TaskId } from '../../task.ts';
@@ -30,6 +31,11 @@ export function clearFailureNotified(state: EntityStore, taskId: TaskId, recover
   const task = requireTask(state, taskId);
   const wasNotified = task.failureTold ?? task.recoveryOwed ?? false;
   if (!wasNotified && task.failureStreak === undefined) return;
-  const { failureTold: _, recoveryOwed: _owed, failureStreak: _streak, ...rest } = task;
+  const {
+    failureTold: _,
+    recoveryOwed: _owed,
+    failureStreak: _streak,
+    ...rest
+  } = task.failureTold ? markFailedRunsReported(task) : task;
   state.putTask(wasNotified && recoveryOwed ? { ...rest, recoveryOwed } : rest);
 }

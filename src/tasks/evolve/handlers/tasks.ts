@@ -1,6 +1,7 @@
 import { type EntityStore, requireRun, requireTask } from '../../entities.ts';
 import { FEATURE_LEVELS } from '../../log/entry-version.ts';
 import { getNamespacedKey, type NamespacedKey } from '../../namespaced-key.ts';
+import { resumeFailedRuns, updateFailedRuns } from '../../notifications/failed-runs.ts';
 import { inheritFailureNotification, sharesFailureNotification } from '../../notifications/failing-keys.ts';
 import type { Task } from '../../task.ts';
 import { assignTaskKey, encodeTaskKeyRowKey } from '../../task-key.ts';
@@ -53,7 +54,7 @@ export const taskHandlers = {
     const updated =
       version < FEATURE_LEVELS.occurrences ? commanded : updateOccurrences(state, commanded, task, event, atMs);
     // If the job API has made the update, `JobEnqueued` follows.
-    const { trace: _, isEnqueued: _isEnqueued, ...untraced } = updated;
+    const { trace: _, isEnqueued: _isEnqueued, ...untraced } = updateFailedRuns(updated, task, atMs);
     const trace = event.trace ?? (definition.schedule.kind === 'once' ? task.trace : undefined);
     const traced = trace === undefined ? untraced : { ...untraced, trace };
     state.putTask(isReopened ? { ...traced, finishedAtMs: null } : traced);
@@ -68,7 +69,8 @@ export const taskHandlers = {
   },
   TaskResumed(state, { type, taskId, nextAtMs, unsent = [] }, { by, atMs, version }) {
     const paused = requireTask(state, taskId);
-    const resumed = applyTaskCommand(paused, 'RESUME', { type, by, atMs, nextAtMs }, version);
+    const commanded = applyTaskCommand(paused, 'RESUME', { type, by, atMs, nextAtMs }, version);
+    const resumed = resumeFailedRuns(commanded, paused, atMs);
     if (version < FEATURE_LEVELS.occurrences || unsent.length === 0) state.putTask(resumed);
     else {
       const consumed = pruneCarried(consumeOccurrences(resumed, unsent, atMs));
