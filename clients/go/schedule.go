@@ -24,6 +24,7 @@ func (j *JobType[T, R]) DefineSchedule(data T, task NewTask) {
 			panic(fmt.Sprintf("xcron: the schedule of the job %s is not JSON: %v", j.name, err))
 		}
 	}
+	merged.UnknownFields = task.UnknownFields
 	if merged.Schedule == "" && len(merged.After) > 0 {
 		merged.Schedule = inheritedSchedule
 	}

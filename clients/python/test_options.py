@@ -4,6 +4,7 @@ import typing
 import unittest
 from datetime import datetime, timedelta, timezone
 from typing import Any
+from unittest.mock import patch
 from uuid import uuid4
 from zoneinfo import ZoneInfo
 
@@ -45,6 +46,31 @@ class Options(AppTestCase):
         self.addCleanup(nodes.cancel, task["id"])
         self.assertEqual(task["success_if"], rule)
 
+    def test_variables_and_alert_after_are_written_and_reset(self) -> None:
+        url = "http://127.0.0.1:9/?day=${run.date-1d}"
+        definition: xcron.NewTask = {"schedule": DISTANT_CRON, "callback": {"url": url}}
+        task = nodes.put("dated", {**definition, "variables": "url", "alert_after": 3})[0]
+        self.assertEqual([task["callback"]["url"], task["variables"], task["alert_after"]], [url, "url", 3])
+        task = nodes.update(task["id"], {"variables": "off", "alert_after": None})
+        self.assertEqual([task["variables"], task["alert_after"]], ["off", None])
+        read: Any = {**definition, "variables": "off", "alert_after": None, "failed_runs": None}
+        with patch.object(nodes, "_send", wraps=nodes._send) as send:
+            nodes.put("dated", read)
+            nodes.create(read)
+        self.assertEqual([call.args[2] for call in send.call_args_list], [definition, definition])
+
+    def test_unknown_fields_are_sent_back(self) -> None:
+        stored = {"budget": 5, "callback": {"url": "xcron://a/", "proxy": "eu"}, "retry": {"curve": "flat"}}
+        with patch.object(nodes, "_send", return_value=(stored, {"xcron-result": "unchanged"})) as send:
+            nodes.put("k", typing.cast(Any, nodes.get("7")))
+        self.assertEqual(send.call_args.args[2], stored)
+
+    def test_the_schedule_of_a_job_takes_alert_after(self) -> None:
+        self.assertRaisesRegex(TypeError, "needs a schedule", lambda: self.app.job(alert_after=4)(echo))
+        self.app.job(schedule=DISTANT_CRON, alert_after=4)(echo)
+        self.app.sync()
+        self.assertEqual(typing.cast(Any, nodes.get(f"key:{self.app.name}:echo"))["alert_after"], 4)
+
     def test_python_values_in_a_call(self) -> None:
         job = self.app.job(retention=HOUR, limit=None)(echo)
         for key in (0, uuid4()):
@@ -72,6 +98,9 @@ class Options(AppTestCase):
             ("deadline", []),
             ("overlap", "never"),
             ("priority", True),
+            ("alert_after", 0),
+            ("alert_after", 101),
+            ("variables", "url"),
             ("tags", "mail"),
             ("tags", [1]),
             ("on_failure", "https://example.com"),
@@ -98,7 +127,7 @@ class Options(AppTestCase):
             xcron.XcronError, "backoff_max", nodes.create, task | {"retry": {"backoff": "1200001ms"}}
         )
         known = {*_DURATIONS, *_COUNTS, *_CHOICES, *_TYPES}
-        self.assertEqual(xcron.NewTask.__annotations__.keys() - known, {"name", "success_if"})
+        self.assertEqual(xcron.NewTask.__annotations__.keys() - known, {"name", "success_if", "variables"})
 
 
 if __name__ == "__main__":
