@@ -1,4 +1,4 @@
-import type { BackfillResponse } from '../api/responses.ts';
+import type { BackfillResponse, Task } from '../api/responses.ts';
 import { parseDateTimeInput } from '../components/relative-time.ts';
 
 /** The request body for a manual run, and the validation error of the typed input. */
@@ -64,3 +64,6 @@ export function describeBackfill({
   const skipped = unknown === 0 ? '' : ` ${describeUnknownRuns(unknown)}`;
   return `${runs}${others}.${leftOut}${skipped}${next_from === null ? '' : ' The range contains more due times: backfill the rest afterwards.'}`;
 }
+
+/** A manual run of such a task requests the current time, so it replaces no other run. An older node omits the field. */
+export const usesVariables = ({ variables = 'off' }: Partial<Pick<Task, 'variables'>>): boolean => variables !== 'off';

@@ -52,6 +52,7 @@ export function TaskStatus({ client, task, runs }: TaskStatusProps) {
               .{health === 'overdue' && task.state === 'paused' ? ' The task is paused.' : ''}
             </p>
           )}
+          <AlertProgress task={task} />
           {oldest === undefined ? null : (
             <p>
               {queued.length === 1 ? 'A run' : `The oldest of ${pluralize(queued.length, 'run', 'runs')}`} has been
@@ -66,6 +67,18 @@ export function TaskStatus({ client, task, runs }: TaskStatusProps) {
         </div>
       </div>
     </section>
+  );
+}
+
+/** Explains why a failing task may not have alerted yet. */
+function AlertProgress({ task }: Pick<TaskStatusProps, 'task'>) {
+  const { alert_after: threshold, failed_runs: count, state } = task;
+  if (threshold == null || !count || count >= threshold || state !== 'scheduled') return null;
+  return (
+    <p>
+      Failures in a row: <strong>{`${count} of ${threshold}`}</strong>. The task alerts at {threshold}, unless a
+      scheduled run succeeds first.
+    </p>
   );
 }
 

@@ -1,5 +1,7 @@
 import { useState } from 'preact/hooks';
 import { isMailUrl } from '../../../tasks/callbacks/mail-url.ts';
+import { TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import { ALERT_AFTER_RUNS_MAX } from '../../../tasks/limits.ts';
 import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../../tasks/notifications/formats.ts';
 import type { ApiClient } from '../../api/client.ts';
 import { Alert, ProblemAlert } from '../../components/alert.tsx';
@@ -45,6 +47,16 @@ export function AlertFields({ client, namespace, form, change, problems }: Alert
       />
       <PlaceholderWarnings onFailure={{ url }} />
       {url === null ? null : <AlertOptions isMail={isMailUrl(url)} form={form} change={change} problems={problems} />}
+      <InputField
+        label={TASK_FIELDS.alert_after.label}
+        problem={problems['/alert_after']}
+        hint={`Optional, from 1 to ${ALERT_AFTER_RUNS_MAX}. A recurring task alerts when this many scheduled runs in a row have failed. The default is 1.`}
+        inputMode="numeric"
+        autocomplete="off"
+        placeholder="e.g. 3"
+        value={form.alert_after}
+        onValue={(value) => change({ alert_after: value })}
+      />
       {/* The key discards the outcome when the tested values change. */}
       <TestButton key={JSON.stringify(test)} client={client} test={test} />
     </fieldset>

@@ -37,6 +37,7 @@ import {
   toTaskForm,
 } from './task-form.ts';
 import { TimeZoneField } from './time-zone-field.tsx';
+import { VariablesField } from './variables-field.tsx';
 
 /** The form for a new task, either empty or copied from another task. */
 export function NewTaskPage({ page, like }: { readonly page: PageContext; readonly like: string | null }) {
@@ -473,6 +474,7 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
         value={form.headers}
         onValue={(value) => change({ headers: value })}
       />
+      <VariablesField form={form} change={change} problems={problems} />
       <SuccessRuleField form={form} change={change} problems={problems} />
     </fieldset>
   );
@@ -612,7 +614,10 @@ function PolicyFields({ preview, form, change, problems }: FieldsProps & { reado
   );
 }
 
-const ADVANCED_POLICY_FIELDS = POLICY_FIELDS.filter(({ name, label }) => label !== undefined && name !== 'after');
+const FIELDS_OF_OTHER_SECTIONS: readonly string[] = ['after', 'variables', 'alert_after'];
+const ADVANCED_POLICY_FIELDS = POLICY_FIELDS.filter(
+  ({ name, label }) => label !== undefined && !FIELDS_OF_OTHER_SECTIONS.includes(name),
+);
 const WORKER_FIELDS: readonly string[] = ['priority', 'group', 'group_concurrency'];
 
 /** The advanced policy fields. The section is expanded if any of them is set. */

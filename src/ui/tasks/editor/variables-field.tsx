@@ -1,0 +1,54 @@
+import { TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import { SelectField } from '../../components/field.tsx';
+import { isForWorker } from './editor-defaults.ts';
+import type { FieldsProps } from './task-form.ts';
+
+const toVariable = (name: string): string => `\${run.${name}}`;
+
+const NAMES: readonly (readonly [meaning: string, names: readonly string[]])[] = [
+  ['In the task’s time zone', ['date', 'year', 'month', 'day', 'hour', 'minute']],
+  ['In UTC', ['time', 'unix', 'unix_ms']],
+  ['The webhook-id', ['id']],
+];
+
+const Variable = ({ name }: { readonly name: string }) => <code>{toVariable(name)}</code>;
+
+const Example = () => (
+  <>
+    Lets the request contain the time of its run, such as <Variable name="date-1d" /> for the day before.
+  </>
+);
+
+const Reference = () => (
+  <>
+    {NAMES.map(([meaning, names]) => (
+      <div key={meaning}>
+        {meaning}: <code>{names.map(toVariable).join(' ')}</code>
+      </div>
+    ))}
+    A time takes one offset in m, h, d or mo, as in <Variable name="date-1d" />. After you save, the task’s page shows
+    the next values.
+  </>
+);
+
+/** Selects where the variables of the callback are replaced, and names them. */
+export function VariablesField({ form, change, problems }: FieldsProps) {
+  const isOff = form.variables === 'off';
+  // A worker takes no variables. The field stays visible if it is set, so that it can be cleared.
+  if (isForWorker(form) && isOff) return null;
+  return (
+    <SelectField
+      label="Variables"
+      problem={problems['/variables']}
+      hint={isOff ? <Example /> : <Reference />}
+      value={form.variables}
+      onValue={(variables) => change({ variables })}
+    >
+      {Object.entries(TASK_FIELDS.variables.choiceLabels).map(([value, meaning]) => (
+        <option key={value} value={value}>
+          {meaning}
+        </option>
+      ))}
+    </SelectField>
+  );
+}
