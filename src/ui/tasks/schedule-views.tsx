@@ -48,6 +48,23 @@ export function ScheduleText({ task, words }: ScheduleTextProps) {
 const isSameWallClockTime = (at: string, local: string): boolean =>
   local.slice(0, 19).replace('T', ' ') === formatDateTime(Date.parse(at));
 
+/** The node appends the values of variables to the remarks on a time. Only the remarks are shown as a warning. */
+function TimeNote({ note }: { readonly note: string }) {
+  const parts = note.split('; ');
+  const values = parts.filter((part) => /^(?:\$|%24)/.test(part));
+  const remarks = parts.filter((part) => !values.includes(part));
+  return (
+    <>
+      {remarks.length === 0 ? null : <span class="time-note small">{remarks.join('; ')}</span>}
+      {values.map((value) => (
+        <span key={value} class="time-value mono quiet small">
+          {value}
+        </span>
+      ))}
+    </>
+  );
+}
+
 interface SchedulePreviewProps {
   readonly preview: Preview;
   readonly schedule: string;
@@ -76,7 +93,7 @@ export function SchedulePreview({ preview, schedule }: SchedulePreviewProps) {
               {isSameWallClockTime(at, local) || !dependsOnZone(schedule) ? null : (
                 <span class="time-elsewhere quiet small number">{local.slice(11, 19)} in the schedule’s time zone</span>
               )}
-              {note === undefined ? null : <span class="time-note small">{note}</span>}
+              {note === undefined ? null : <TimeNote note={note} />}
             </li>
           ))}
         </ol>
