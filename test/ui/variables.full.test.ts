@@ -41,6 +41,7 @@ test('the editor names the variables and keeps them as typed, and the pages show
   await page.getByLabel('Headers', { exact: true }).fill(`x-day: ${YESTERDAY}`);
   await page.getByLabel('Body').fill(`{"at": "\${run.unix:number}"}`);
   await page.getByLabel('Variables').selectOption('all');
+  await page.getByRole('region', { name: 'Next values' }).getByText(`${YESTERDAY} = 2026-12-31`).waitFor();
   await button('Save the changes').click();
   await page.getByRole('definition').getByText(url).waitFor();
   await page.getByRole('list', { name: 'Upcoming runs' }).getByText(`${YESTERDAY} = 2026-12-31`).waitFor();

@@ -4,6 +4,7 @@ import { Alert } from '../components/alert.tsx';
 import { isolateBidi } from '../components/names.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
 import { Timestamp } from '../components/timestamp.tsx';
+import { parsePreviewNote } from './preview-notes.ts';
 import { dependsOnZone, parseOneOffScheduleMs } from './schedule-text.ts';
 
 interface ScheduleTextProps {
@@ -48,15 +49,12 @@ export function ScheduleText({ task, words }: ScheduleTextProps) {
 const isSameWallClockTime = (at: string, local: string): boolean =>
   local.slice(0, 19).replace('T', ' ') === formatDateTime(Date.parse(at));
 
-/** The node appends the values of variables to the remarks on a time. Only the remarks are shown as a warning. */
-function TimeNote({ note }: { readonly note: string }) {
-  const parts = note.split('; ');
-  const values = parts.filter((part) => /^(?:\$|%24)/.test(part));
-  const remarks = parts.filter((part) => !values.includes(part));
+function TimeNote({ note, hasValues }: { readonly note: string; readonly hasValues: boolean }) {
+  const { remarks, values } = parsePreviewNote(note);
   return (
     <>
       {remarks.length === 0 ? null : <span class="time-note small">{remarks.join('; ')}</span>}
-      {values.map((value) => (
+      {(hasValues ? values : []).map((value) => (
         <span key={value} class="time-value mono quiet small">
           {value}
         </span>
@@ -68,9 +66,11 @@ function TimeNote({ note }: { readonly note: string }) {
 interface SchedulePreviewProps {
   readonly preview: Preview;
   readonly schedule: string;
+  /** False in the editor, where the values of variables would be those of the stored task or of its upstream task. */
+  readonly hasValues: boolean;
 }
 
-export function SchedulePreview({ preview, schedule }: SchedulePreviewProps) {
+export function SchedulePreview({ preview, schedule, hasValues }: SchedulePreviewProps) {
   return (
     <div class="preview">
       <p>{preview.text}</p>
@@ -93,7 +93,7 @@ export function SchedulePreview({ preview, schedule }: SchedulePreviewProps) {
               {isSameWallClockTime(at, local) || !dependsOnZone(schedule) ? null : (
                 <span class="time-elsewhere quiet small number">{local.slice(11, 19)} in the schedule’s time zone</span>
               )}
-              {note === undefined ? null : <TimeNote note={note} />}
+              {note === undefined ? null : <TimeNote note={note} hasValues={hasValues} />}
             </li>
           ))}
         </ol>

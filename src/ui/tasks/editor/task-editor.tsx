@@ -21,6 +21,7 @@ import { AlertFields } from './alert-fields.tsx';
 import { type ConcurrentChange, keepSaveWarnings, loadDraft, rebaseDraft, saveDraft, type TaskDraft } from './draft.ts';
 import { describeDefaultTimeout, formatPolicyPlaceholder, isForWorker } from './editor-defaults.ts';
 import { findScheduleSource, INHERITED_POLICIES } from './inherited-schedule.ts';
+import { NextValues } from './next-values.tsx';
 import { PlaceholderWarnings } from './placeholder-warnings.tsx';
 import { POLICY_FIELDS } from './policy-form.ts';
 import {
@@ -230,7 +231,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
             </Alert>
           ) : null}
           <ScheduleField client={client} preview={preview} {...fields} />
-          <CallbackFields {...fields} />
+          <CallbackFields client={client} {...fields} />
           <NameFields {...fields} hasNamespaceField={task === null && tokenNamespace === null} />
           <AlertFields client={client} namespace={namespace} {...fields} />
           <PolicyFields preview={preview.latest} {...fields} />
@@ -393,7 +394,9 @@ function ScheduleField({ client, preview, form, change, problems }: ScheduleFiel
         <p>The task inherits the schedule of {quoted(source)}, with its time zone, excluded days and jitter.</p>
       )}
       <div aria-live="polite">
-        {preview.response === null ? null : <SchedulePreview preview={preview.response} schedule={form.schedule} />}
+        {preview.response === null ? null : (
+          <SchedulePreview preview={preview.response} schedule={form.schedule} hasValues={false} />
+        )}
         {generalProblem === null || isSourceMissing ? null : <p class="quiet">{generalProblem.title}.</p>}
         {Object.entries(fieldErrors)
           .filter(([path]) => !['/format', '/timezone', '/after'].includes(path))
@@ -427,7 +430,7 @@ function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): P
 const METHODS = ['POST', 'PUT', 'PATCH', 'GET', 'DELETE'] as const;
 
 /** The form fields for the callback request. */
-function CallbackFields({ form, change, problems }: FieldsProps) {
+function CallbackFields({ client, form, change, problems }: FieldsProps & { readonly client: ApiClient }) {
   return (
     <fieldset class="card form-part">
       <legend>Callback</legend>
@@ -475,6 +478,7 @@ function CallbackFields({ form, change, problems }: FieldsProps) {
         onValue={(value) => change({ headers: value })}
       />
       <VariablesField form={form} change={change} problems={problems} />
+      {form.variables === 'off' ? null : <NextValues client={client} form={form} />}
       <SuccessRuleField form={form} change={change} problems={problems} />
     </fieldset>
   );

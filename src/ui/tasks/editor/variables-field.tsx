@@ -26,8 +26,7 @@ const Reference = () => (
         {meaning}: <code>{names.map(toVariable).join(' ')}</code>
       </div>
     ))}
-    A time takes one offset in m, h, d or mo, as in <Variable name="date-1d" />. After you save, the task’s page shows
-    the next values.
+    A time takes one offset in m, h, d or mo, as in <Variable name="date-1d" />.
   </>
 );
 
