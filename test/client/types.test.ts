@@ -22,10 +22,10 @@ import { responseOutcome, Scenario } from '../tasks/scenario.ts';
 /** The client's request types are handwritten. This table maps each to its counterpart in /openapi.json. */
 const REQUESTS = {
   // The client never sends the read-only `automatic_timeout`.
-  NewTask: "Omit<CreateTask, 'automatic_timeout'>",
-  NewDependentTask: "Omit<CreateTask, 'automatic_timeout'>",
-  TaskChanges: "Omit<UpdateTask, 'automatic_timeout'>",
-  Timing: "Omit<PreviewNewTaskRequest, 'automatic_timeout'>",
+  NewTask: "Omit<CreateTask, 'automatic_timeout' | 'failed_runs'>",
+  NewDependentTask: "Omit<CreateTask, 'automatic_timeout' | 'failed_runs'>",
+  TaskChanges: "Omit<UpdateTask, 'automatic_timeout' | 'failed_runs'>",
+  Timing: "Omit<PreviewNewTaskRequest, 'automatic_timeout' | 'failed_runs'>",
   Report: 'ReportExecutionRequest',
   BackfillRange: "Omit<BackfillTaskRequest, 'limit' | 'dry_run'>",
   FailureFilter: "Omit<RetryDeadLettersRequest['filter'], 'all'>",
