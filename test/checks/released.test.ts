@@ -60,7 +60,7 @@ describeWithReleases('compatibility with released versions', (workspace) => {
   test(`"+", "#L" and "after" are refused until the last ${LEVEL_17_RELEASE} member is upgraded`, () =>
     checkLevel18Features(upgradeFrom(LEVEL_17_RELEASE)));
 
-  test(`a trial and a repair are refused until the last ${LEVEL_18_RELEASE} member is upgraded`, () =>
+  test(`a trial, a repair and "variables" are refused until the last ${LEVEL_18_RELEASE} member is upgraded`, () =>
     checkChainRequests(upgradeFrom(LEVEL_18_RELEASE)));
 
   test(`the clients of ${LEVEL_17_RELEASE} read, patch, export and apply tasks with "after"`, (t) =>

@@ -15,7 +15,7 @@ import {
 /** The last release without `chain`. */
 export const LEVEL_18_RELEASE = '78d94d6d';
 
-/** While a released member remains, no node accepts a trial or a repair, under a leader of either version. */
+/** While a released member remains, no node accepts a trial, a repair or `variables`, under a leader of either version. */
 export async function checkChainRequests({
   directory,
   released,
@@ -36,11 +36,16 @@ export async function checkChainRequests({
         send('POST', `${url}/v1/tasks/key:dump/run`, { chain: true }),
         send('POST', `${url}/v1/tasks/key:dump/backfill`, { chain: true, from: '1s' }),
       ]);
+    const callback = { url: `${sink.url}/report?day=\${run.date}` };
+    const createWithVariables = (url: string) =>
+      send('POST', `${url}/v1/tasks`, { schedule: 'in 1s', timezone: 'UTC', variables: 'url', callback });
 
     for (const { node } of [old, upgraded]) {
       await retryOperation(cluster, 'transfer', { node_id: node.nodeId });
       assert.deepEqual(await requestBoth(upgraded.node.url), Array(2).fill('409 feature_level_too_low'));
-      // The old member does not know the field.
+      assert.equal(await createWithVariables(upgraded.node.url), '409 feature_level_too_low');
+      // The old member does not know the fields.
+      assert.equal(await createWithVariables(old.node.url), '400 validation_failed');
       assert.deepEqual(await requestBoth(old.node.url), Array(2).fill('400 validation_failed'));
     }
 

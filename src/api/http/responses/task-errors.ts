@@ -163,7 +163,7 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     number: 1007,
     status: 409,
     title: 'The first step of the chain cannot start',
-    meaning: 'The task runs after another one, whose latest run has not succeeded.',
+    meaning: 'The task runs after another one, which has variables or whose latest run has not succeeded.',
     remedy: 'Run the chain from that upstream task.',
   },
   task_busy: {

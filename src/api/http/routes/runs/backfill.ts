@@ -6,8 +6,8 @@ import type { TaskOccurrences } from '../../../../node/service/reads/occurrences
 import { findZone, UTC_ZONE } from '../../../../schedule/zones/time-zone.ts';
 import type { BackfillTask } from '../../../../tasks/decide/command.ts';
 import { checkConditions } from '../../../../tasks/decide/conditions.ts';
-import { getScheduleTimeZone } from '../../../../tasks/decide/decide.ts';
 import type { BackfillScan } from '../../../../tasks/occurrences/backfill.ts';
+import { getScheduleTimeZone } from '../../../../tasks/occurrences/schedule-zone.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { closedObject, countSchema, timestampOrNull } from '../../../admin/schema-builders.ts';
 import { BACKFILL_DUE_TIMES_MAX } from '../../limits.ts';

@@ -70,7 +70,7 @@ const DEPENDENTS_READ_MAX = 100;
 
 /** Warns of the tasks that run after `task`. The action also applies to the tasks in `alongside`, which need no warning. */
 export async function findDependentsWarnings(
-  { definition: { namespace, key, schedule } }: TaskSummary,
+  { definition: { namespace, key, schedule, variables } }: TaskSummary,
   action: UpstreamAction,
   { node }: ApiContext,
   alongside: ReadonlySet<TaskId> = new Set(),
@@ -79,6 +79,7 @@ export async function findDependentsWarnings(
   const filter = { upstream: key, excludesOtherNamespaces: true, ...(namespace !== undefined && { namespace }) };
   const read = await node.read('dependentTasks', { filter, limit: DEPENDENTS_READ_MAX }, { consistency: 'stale' });
   const dependents = read.ok ? read.value.filter(({ taskId }) => !alongside.has(taskId)) : [];
-  const warning = findDependentsWarning(key, action, dependents);
+  const isDatedRun = action === 'run' && variables !== undefined;
+  const warning = findDependentsWarning(key, isDatedRun ? 'run_with_variables' : action, dependents);
   return warning === null ? [] : [warning];
 }

@@ -67,7 +67,7 @@ const createdSchema = Type.Object({
   warnings: Type.Optional(
     Type.Array(Type.String(), {
       description:
-        'What was ignored: a `/v1` field, a field of `callback`, a `type` or a node setting. Absent if there is none.',
+        'What was ignored: a `/v1` field, a field of `callback`, a `type`, a variable or a node setting. Absent if there is none.',
     }),
   ),
 });

@@ -1,6 +1,7 @@
 import { toSingleLine } from '../../../../lib/text/untrusted-text.ts';
 import { listScheduleWarnings } from '../../../../schedule/schedule-warnings.ts';
 import type { Task } from '../../../../tasks/task.ts';
+import { findMissingScope } from '../../../../tasks/variables/variable-warnings.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
 
 /** The likely mistakes in a createTask request. A refusal would break clients of the original API. */
@@ -13,6 +14,8 @@ export const RULE_OMITTED_WARNING =
 
 const REPEATS_WARNING =
   'type 2 was ignored: format is a recurring schedule, so the task repeats; for one run, delete it and send a Unix timestamp';
+
+const VARIABLE_WARNING = 'a variable is sent literally: createTask replaces none; use POST /v1/tasks with "variables"';
 
 export function listRequestWarnings(json: JsonBody, created: Task | undefined): string[] {
   const { ignoredFields = [], unknownCallbackFields = [] } = json;
@@ -31,5 +34,6 @@ export function listRequestWarnings(json: JsonBody, created: Task | undefined): 
   if (asksForOneRun && created !== undefined && created.definition.schedule.kind !== 'once')
     warnings.push(REPEATS_WARNING);
   if (created !== undefined) warnings.push(...listScheduleWarnings(created.definition.schedule));
+  if (created !== undefined && findMissingScope(created.definition) !== null) warnings.push(VARIABLE_WARNING);
   return warnings;
 }

@@ -67,6 +67,7 @@ const stepSchema = closedObject({
   paused: Type.Boolean({
     description: 'True if the task, its job type or its app is paused. A request with `chain` leaves it out.',
   }),
+  has_variables: Type.Boolean({ description: 'True if the task has `variables`. A trial cannot start behind it.' }),
   due_at: timestampOrNull('Set if the step has yet to become due for this time, or a repair has yet to reach it.'),
   run: nullableObject(runSchema, `Its newest run for this time, among its last ${CHAIN_RUNS_MAX} runs.`),
 });
@@ -195,6 +196,7 @@ function toStepJson(step: ChainStep, { run, dueAtMs }: StepStatus): Static<typeo
     after: [...after],
     depth: step.depth,
     paused: describePause(step) !== null,
+    has_variables: step.task.definition.variables !== undefined,
     due_at: toTimestamp(dueAtMs),
     run: run === null ? null : toRunJson(run),
   };

@@ -1,4 +1,5 @@
 import type { Idempotency, RunTask } from '../../../../../tasks/decide/command.ts';
+import type { TaskId } from '../../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../../tasks/task-summary.ts';
 import { isRareStep, type StepSelection, selectSteps } from '../../../../../tasks/upstream/chain-steps.ts';
 import { checkTrialStep } from '../../../../../tasks/upstream/decide-chain.ts';
@@ -51,11 +52,11 @@ async function selectTrialSteps(first: TaskSummary, { node, clock }: ApiContext)
   if ('failed' in steps) return steps;
   const forecast = await node.read('trialForecast', { taskIds: steps.map(({ task }) => task.taskId) }, STALE);
   if (!forecast.ok) return unavailableError(forecast.reason, forecast.retryAfterMs);
-  const blockingKeys = forecast.value;
+  const blockers = await describeBlockers(forecast.value, first, node);
 
-  const firstKey = blockingKeys.get(first.taskId) ?? null;
-  if (firstKey !== null) {
-    const cause = `the task runs after ${firstKey}, whose latest run has not succeeded`;
+  const firstBlocker = blockers.get(first.taskId);
+  if (firstBlocker !== undefined) {
+    const cause = `the task runs after ${firstBlocker}`;
     // A trial from the upstream task would be refused too, because of the waiting run.
     return selectSteps(steps).steps.some(({ task }) => task.awaitingRuns !== undefined)
       ? apiError('chain_busy', `${cause}, and a step has a waiting run: repair the chain instead`)
@@ -64,7 +65,26 @@ async function selectTrialSteps(first: TaskSummary, { node, clock }: ApiContext)
   const nowMs = clock.nowMs();
   return selectSteps(steps, (task) => {
     if (isRareStep(task, first, nowMs, node.planner)) return 'is not due in most periods of the first task';
-    const key = blockingKeys.get(task.taskId) ?? null;
-    return key === null ? null : `needs ${key}, whose latest run has not succeeded`;
+    const blocker = blockers.get(task.taskId);
+    return blocker === undefined ? null : `needs ${blocker}`;
   });
+}
+
+/** Names the task outside the chain that blocks each step, with the cause. */
+async function describeBlockers(
+  blockingKeys: ReadonlyMap<TaskId, string | null>,
+  { definition: { namespace } }: TaskSummary,
+  node: ApiContext['node'],
+): Promise<ReadonlyMap<TaskId, string>> {
+  const blockers = new Map<TaskId, string>();
+  for (const [taskId, key] of blockingKeys) {
+    if (key === null) continue;
+    const read = await node.read('taskSummary', { key, ...(namespace !== undefined && { namespace }) }, STALE);
+    const hasVariables = read.ok && read.value?.definition.variables !== undefined;
+    const cause = hasVariables
+      ? 'which has variables, and no run for the time of this trial'
+      : 'whose latest run has not succeeded';
+    blockers.set(taskId, `${key}, ${cause}`);
+  }
+  return blockers;
 }

@@ -1,0 +1,63 @@
+/** Checks the variables of a task as a request would leave it. */
+
+import { checkCallbackHeaders } from '../../../node/delivery/http/callback-headers.ts';
+import { CALLBACK_URL_CHARS_MAX, parseCallbackUrl } from '../../../node/delivery/http/callback-url.ts';
+import { parseSchedule } from '../../../schedule/parse.ts';
+import { UTC_ZONE } from '../../../schedule/zones/time-zone.ts';
+import type { TaskDraft } from '../../../tasks/decide/command.ts';
+import type { TaskDefinition } from '../../../tasks/task.ts';
+import { checkReferences } from '../../../tasks/variables/check-references.ts';
+import { expandCallback } from '../../../tasks/variables/expand.ts';
+import { type CallbackTexts, findLocalReference, type VariableScope } from '../../../tasks/variables/references.ts';
+import type { RunFacts } from '../../../tasks/variables/values.ts';
+import { getTaskTimeZone } from '../../../tasks/variables/variable-zone.ts';
+import { type ApiError, fieldError } from '../responses/api-error.ts';
+
+/** The timing fields as the request has them, without the node's defaults. */
+interface RequestedTiming {
+  readonly schedule?: string | undefined;
+  readonly timezone?: string | null | undefined;
+}
+
+/** A run's ID has a task ID of 19 digits, a hyphen, and a time of 13 digits. */
+const LONGEST_FACTS: RunFacts = { id: '0'.repeat(33), nominalMs: Date.UTC(2100, 0), zone: UTC_ZONE };
+const UTC_NAME = /^(?:etc\/)?utc$/i;
+
+/** For an update, `before` is the task's current definition. */
+export function checkVariables(
+  callback: CallbackTexts,
+  scope: TaskDraft['variables'],
+  timing: RequestedTiming,
+  before?: TaskDefinition,
+): ApiError | null {
+  if (scope == null || scope === 'off') return null;
+  const problem = checkReferences(callback, scope) ?? checkExpandedSize(callback, scope);
+  if (problem !== null) return fieldError('validation_failed', '/variables', problem);
+  const local = findLocalReference(callback, scope);
+  if (local === undefined || !isOneTime(timing, before) || hasChosenUtc(timing, before)) return null;
+  const message = `must be "UTC" for ${local.text}, because a one-time task has no time zone: for a local date, write the date itself`;
+  return fieldError('validation_failed', '/timezone', message);
+}
+
+/** A signed request is checked again before it is sent, and would then fail at every run. */
+function checkExpandedSize(callback: CallbackTexts, scope: VariableScope): string | null {
+  const { url, headers } = expandCallback({ ...callback, body: null }, scope, LONGEST_FACTS);
+  const parsed = parseCallbackUrl(url);
+  if (!parsed.ok && parsed.error.code === 'callback_url_too_long')
+    return `would make the URL longer than ${CALLBACK_URL_CHARS_MAX} characters`;
+  const exceedsLimit = !checkCallbackHeaders(headers).ok && checkCallbackHeaders(callback.headers).ok;
+  return exceedsLimit ? 'would make the headers too long' : null;
+}
+
+/** The kind of a schedule depends only on its text. The leader refuses an invalid one. */
+function isOneTime({ schedule }: RequestedTiming, before: TaskDefinition | undefined): boolean {
+  if (schedule === undefined) return before?.schedule.kind === 'once';
+  const parsed = parseSchedule(schedule, { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' });
+  return parsed.ok && parsed.value.kind === 'once';
+}
+
+/** The node's default zone is nobody's choice. An update keeps the choice that a one-time task has made. */
+function hasChosenUtc({ timezone }: RequestedTiming, before: TaskDefinition | undefined): boolean {
+  if (timezone !== undefined) return timezone !== null && UTC_NAME.test(timezone);
+  return before?.schedule.kind === 'once' && getTaskTimeZone(before) !== null;
+}

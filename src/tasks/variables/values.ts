@@ -1,0 +1,93 @@
+/**
+ * The values of variables. A value consists of digits, letters, `-` and `:`, so it needs no escaping in a URL, a header,
+ * a form or JSON. That is why `time` is in UTC: the `+` of an offset would become a space in a query.
+ */
+
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../lib/base/time-units.ts';
+import type { Zone } from '../../schedule/zones/time-zone.ts';
+import type { Offset, Variable } from './references.ts';
+
+type ZoneOffsets = Pick<Zone, 'offsetSecAt'>;
+
+/** All that the values depend on. Neither the attempt nor the node is among it. */
+export interface RunFacts {
+  readonly id: string;
+  readonly nominalMs: number;
+  readonly zone: ZoneOffsets;
+}
+
+interface ZonedTime {
+  readonly atMs: number;
+  /** The local date and time, as if they were in UTC. */
+  readonly localMs: number;
+}
+
+export function evaluateVariable({ name, offset }: Variable, { id, nominalMs, zone }: RunFacts): string {
+  const { atMs, localMs } = addOffset(nominalMs, offset, zone);
+  const local = new Date(localMs).toISOString();
+  switch (name) {
+    case 'date':
+      return local.slice(0, 10);
+    case 'year':
+      return local.slice(0, 4);
+    case 'month':
+      return local.slice(5, 7);
+    case 'day':
+      return local.slice(8, 10);
+    case 'hour':
+      return local.slice(11, 13);
+    case 'minute':
+      return local.slice(14, 16);
+    case 'time':
+      return new Date(atMs).toISOString().replace('.000', '');
+    case 'unix':
+      return String(Math.floor(atMs / 1_000));
+    case 'unix_ms':
+      return String(atMs);
+    case 'id':
+      return id;
+  }
+}
+
+/** Minutes and hours are elapsed time. Days and months keep the local time of day. */
+function addOffset(fromMs: number, offset: Offset | null, zone: ZoneOffsets): ZonedTime {
+  const from = fromInstant(fromMs, zone);
+  if (offset === null || offset.amount === 0) return from;
+  switch (offset.unit) {
+    case 'm':
+      return fromInstant(fromMs + offset.amount * MINUTE_MS, zone);
+    case 'h':
+      return fromInstant(fromMs + offset.amount * HOUR_MS, zone);
+    case 'd':
+      return fromLocalTime(from.localMs + offset.amount * DAY_MS, zone);
+    case 'mo':
+      return fromLocalTime(addMonths(from.localMs, offset.amount), zone);
+  }
+}
+
+/** A day that the month does not have becomes its last day. */
+function addMonths(localMs: number, months: number): number {
+  const date = new Date(localMs);
+  const day = date.getUTCDate();
+  // Day 0 is the last day of the month before.
+  date.setUTCMonth(date.getUTCMonth() + months + 1, 0);
+  return date.setUTCDate(Math.min(day, date.getUTCDate()));
+}
+
+const utcOffsetMsAt = (atMs: number, zone: ZoneOffsets): number => zone.offsetSecAt(Math.floor(atMs / 1_000)) * 1_000;
+
+const fromInstant = (atMs: number, zone: ZoneOffsets): ZonedTime => ({
+  atMs,
+  localMs: atMs + utcOffsetMsAt(atMs, zone),
+});
+
+/**
+ * A repeated local time means its first occurrence, and a skipped one has the UTC offset from before the gap (RFC 5545,
+ * section 3.3.5). The local fields stay as they are, so that a gap at midnight cannot change the date.
+ */
+function fromLocalTime(localMs: number, zone: ZoneOffsets): ZonedTime {
+  const withEarlierOffsetMs = localMs - utcOffsetMsAt(localMs - DAY_MS, zone);
+  const withLaterOffsetMs = localMs - utcOffsetMsAt(localMs + DAY_MS, zone);
+  const exactMs = [withEarlierOffsetMs, withLaterOffsetMs].find((atMs) => fromInstant(atMs, zone).localMs === localMs);
+  return { atMs: exactMs ?? withEarlierOffsetMs, localMs };
+}
