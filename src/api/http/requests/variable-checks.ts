@@ -21,6 +21,15 @@ interface RequestedTiming {
 
 /** A run's ID has a task ID of 19 digits, a hyphen, and a time of 13 digits. */
 const LONGEST_FACTS: RunFacts = { id: '0'.repeat(33), nominalMs: Date.UTC(2100, 0), zone: UTC_ZONE };
+const REFERENCE_MS = Date.UTC(2027, 0);
+/** A timestamp without an offset is invalid in UTC, and a zone with clock changes lacks some local times. */
+const LENIENT_CONTEXT = {
+  timezone: 'Etc/GMT-1',
+  dst: 'once',
+  nowMs: REFERENCE_MS,
+  relativeToMs: REFERENCE_MS,
+  seed: '',
+} as const;
 const UTC_NAME = /^(?:etc\/)?utc$/i;
 
 /** For an update, `before` is the task's current definition. */
@@ -52,7 +61,7 @@ function checkExpandedSize(callback: CallbackTexts, scope: VariableScope): strin
 /** The kind of a schedule depends only on its text. The leader refuses an invalid one. */
 function isOneTime({ schedule }: RequestedTiming, before: TaskDefinition | undefined): boolean {
   if (schedule === undefined) return before?.schedule.kind === 'once';
-  const parsed = parseSchedule(schedule, { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' });
+  const parsed = parseSchedule(schedule, LENIENT_CONTEXT);
   return parsed.ok && parsed.value.kind === 'once';
 }
 

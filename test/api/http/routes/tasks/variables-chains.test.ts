@@ -61,7 +61,7 @@ test('the command that continues a failed trial is accepted', async (t) => {
 
 test('the advice for a new upstream task with variables releases the first run', async (t) => {
   const { put, act, clock, takePaths } = await startVariables(t);
-  await put('dump', { schedule: '0 2 * * *' });
+  await put('dump', { schedule: '0 6 * * *' });
   await act('dump', 'run');
   const { warnings } = await put('upload', { ...LATE, after: ['dump'] });
   assert.match(String(warnings), /backfill the latest due time of "dump"/);

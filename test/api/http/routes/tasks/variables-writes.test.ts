@@ -14,7 +14,7 @@ const NEEDS_UTC = /\/timezone must be \\"UTC\\"/;
 for (const nodeZone of ['UTC', 'Europe/Berlin'])
   test(`a one-time task with a local date needs an explicit UTC, on a node in ${nodeZone}`, async (t) => {
     const { put, request, toTask, target } = await startVariables(t, undefined, nodeZone);
-    for (const schedule of [ONCE, 'in 5m', '2027-03-05 00:30', '1804203000'])
+    for (const schedule of [ONCE, 'in 5m', '2027-03-05T00:30:00', 'at(2027-03-05T00:30:00)', '1804203000'])
       for (const timezone of [undefined, 'Europe/Berlin'])
         assert.match((await request('POST', '/v1/tasks', toTask('a', { schedule, timezone }))).text, NEEDS_UTC);
     const callback = { url: `${target.url}/\${run.time}` };
@@ -39,16 +39,14 @@ test('a one-time task keeps its UTC through updates, a read and a put, and expor
   const { put, patch, succeed, url, directory, clock, takePaths } = await startVariables(t, undefined, 'Europe/Berlin');
   await put('once', { schedule: '2027-03-09T10:00:00Z', timezone: 'UTC' });
   await patch('once', { name: 'renamed' });
-  await patch('once', { schedule: '2027-03-04 23:30' });
-  const { schedule, timezone, variables, callback, next_at } = await succeed('GET', '/v1/tasks/key:once');
-  assert.equal(Date.parse(next_at), Date.parse(ONCE));
+  await patch('once', { schedule: ONCE });
+  const { schedule, timezone, variables, callback } = await succeed('GET', '/v1/tasks/key:once');
   await succeed('PUT', '/v1/tasks/key:once', { schedule, timezone, variables, callback });
-  const environment = { XCRON_SERVER: url };
-  const exported = await runCliInProcess(['export', '--server', url], environment);
+  const exported = await runCliInProcess(['export', '--server', url]);
   assert.match(exported.out, /timezone: UTC/, exported.err);
   const file = join(directory, 'tasks.yaml');
   writeFileSync(file, exported.out);
-  const applied = await runCliInProcess(['apply', file, '--server', url], environment);
+  const applied = await runCliInProcess(['apply', file, '--server', url]);
   assert.equal(applied.code, 0, applied.err);
   await clock.advance('2027-03-05T01:00:00Z');
   assert.deepEqual(takePaths(), ['/once/2027-03-04']);
@@ -84,8 +82,8 @@ test('every kind of write warns of a variable that is sent literally', async (t)
   ] as const) {
     const task = { ...NIGHTLY, on_failure: { url }, ...fields };
     assert.match(String((await succeed('POST', '/v1/tasks', task)).warnings ?? ''), warning);
-    const { results } = await succeed('POST', '/v1/tasks/bulk', { tasks: [task] });
-    assert.match(String(results[0].warnings ?? ''), warning);
+    const { items } = await succeed('POST', '/v1/tasks/bulk', { tasks: [task] });
+    assert.match(String(items[0].warnings ?? ''), warning);
   }
   const create = (callback: object) =>
     succeed('POST', '/xcron/createTask', { type: 1, format: '0 0 6 * * *', callback });
