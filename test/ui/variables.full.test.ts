@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import { VARIABLE_NAMES } from '../../src/tasks/variables/references.ts';
 import { assertAccessible } from './accessibility.ts';
 import { openBrowser, openPage } from './browser.ts';
 import { startChainNode } from './chain-node.ts';
@@ -31,10 +32,10 @@ test('the editor names the variables and keeps them as typed, and the pages show
   await urlField.fill(`${dumpUrl}?day=\${run.dat}`);
   await page.getByLabel('Variables').selectOption('url');
   await button('Save the changes').click();
-  const problem = await page.locator('.field-problem', { hasText: 'did you mean' }).innerText();
+  await page.locator('.field-problem', { hasText: 'did you mean' }).waitFor();
   const hint = await page.locator('.field-hint', { hasText: 'run.unix_ms' }).innerText();
   const names = [...hint.matchAll(/\{run\.(\w+)\}/g)].map(([, name]) => name);
-  assert.ok(problem.includes(`names are ${names.join(', ')}.`), `${problem} names other variables than ${hint}`);
+  assert.deepEqual(names, VARIABLE_NAMES);
   await assertAccessible(page, 'the editor with variables');
 
   await urlField.fill(url);
