@@ -111,3 +111,18 @@ test('during an upgrade, a linked line is not registered, and the next lines kee
   assert.equal((await readTask('cron:b')).code, 'task_not_found');
   assert.equal((await readTask('cron:c')).start_within, '5m');
 });
+
+test('alert_after reaches the task of a line and the dry run, and a bad value names the allowed ones', async (t) => {
+  const { sync, readTask } = await startNode(t);
+  assert.equal(await sync(line('name=poll alert_after=3')), '');
+  assert.equal((await readTask('cron:poll')).alert_after, 3);
+  await sync(line('name=poll'));
+  assert.equal((await readTask('cron:poll')).alert_after, null);
+  const path = join(createTemporaryDirectory(t), 'crontab');
+  writeFileSync(path, line('alert_after=3'));
+  const { out } = await runCliInProcess(['cron', path, '--dry-run', '--no-users']);
+  assert.match(out, /^ {2}alert at 3 failed runs in a row$/m);
+  for (const value of ['0', '101', '3m', ''])
+    assert.match(load(line(`alert_after=${value}`)).printed, /allowed: 1 to 100/);
+  assert.match(load(line('alert-after=3')).printed, /did you mean \W?alert_after/);
+});

@@ -2,7 +2,7 @@ import type { CallbackRequest } from '../../../src/node/rpc/callback-request.ts'
 import { encodeCalendar, parseCalendarDays } from '../../../src/schedule/calendars/calendar-content.ts';
 import { createRandom } from '../../../src/sim/random.ts';
 import { createTestServer, type TestServer } from '../../api/http/test-server.ts';
-import type { MemoryCluster, SentCallback } from '../../harness/memory-cluster.ts';
+import type { MemberOptions, MemoryCluster, SentCallback } from '../../harness/memory-cluster.ts';
 import { startSimulatedCluster } from '../simulated-cluster.ts';
 import type { ManualClock } from '../year/manual-clock.ts';
 
@@ -26,8 +26,14 @@ export class EditedCluster {
   /** During a race, one loop moves the clock for both requests. */
   #isRacing = false;
 
-  constructor(seed: number, nodeIds: readonly string[], clock: ManualClock, target: Target) {
-    const determinism = { random: createRandom(seed, 'node').next, writesAfterSends: false };
+  constructor(
+    seed: number,
+    nodeIds: readonly string[],
+    clock: ManualClock,
+    target: Target,
+    options: MemberOptions = {},
+  ) {
+    const determinism = { random: createRandom(seed, 'node').next, writesAfterSends: false, ...options };
     const { latencyMsOf, statusOf } = target;
     this.#clock = clock;
     this.#cluster = startSimulatedCluster(
