@@ -137,3 +137,11 @@ test('the success of a manual run does not reset the count', async (t) => {
   await world.request('POST', 'k/run');
   assert.deepEqual(await sentBy(3), ['failed 2']);
 });
+
+test('a new leader alerts although the task has no run that waits for a retry', async (t) => {
+  const fields = { overlap: 'queue', completion: 'report', deadline: '1h', timeout: '1h' };
+  const { world, sentBy } = await start(t, fields, (due) => ({ status: due === 0 ? 404 : 202 }));
+  await world.advanceTo(1.5);
+  await world.loseLeader();
+  assert.deepEqual(await sentBy(5), ['failed 3']);
+});
