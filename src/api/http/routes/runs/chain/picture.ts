@@ -2,9 +2,9 @@ import { type Static, Type } from 'typebox';
 import type { SchedulerNode } from '../../../../../node/api.ts';
 import type { Reader } from '../../../../../node/service/reads/dispatcher.ts';
 import { findZone, UTC_ZONE } from '../../../../../schedule/zones/time-zone.ts';
-import { getScheduleTimeZone } from '../../../../../tasks/decide/decide.ts';
 import type { Execution } from '../../../../../tasks/execution.ts';
 import { nextPollAtMs } from '../../../../../tasks/occurrences/due-times.ts';
+import { getScheduleTimeZone } from '../../../../../tasks/occurrences/schedule-zone.ts';
 import type { TaskSummary } from '../../../../../tasks/task-summary.ts';
 import { type ChainStep, describePause, type StepSelection } from '../../../../../tasks/upstream/chain-steps.ts';
 import {
