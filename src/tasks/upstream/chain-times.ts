@@ -6,7 +6,7 @@ import { nextPollAtMs, type SchedulePlanner } from '../occurrences/due-times.ts'
 import type { TaskSummary } from '../task-summary.ts';
 import type { ChainStep } from './chain-steps.ts';
 import { lastNominalMs, nextNominalMs } from './nominal-times.ts';
-import { isInherited, isTrialRun } from './upstream.ts';
+import { isInherited, isTrialRun, mayStandIn } from './upstream.ts';
 
 export interface StepWithRuns extends ChainStep {
   /** Newest first. */
@@ -80,7 +80,13 @@ export function toScheduledTime(first: TaskSummary, atMs: number, planner: Sched
   return { atMs, dueAtMs: isSameTime ? dueAtMs : atMs, isTrial: false };
 }
 
-/** A scheduled time includes all that a step does until the next nominal time of the first step, except for trials. */
+const countsForSchedule = (run: Execution): boolean =>
+  run.trigger !== 'manual' || (!isTrialRun(run) && mayStandIn(run));
+
+/**
+ * A scheduled time includes all that a step does until the next nominal time of the first step, except for the manual
+ * runs that release no scheduled run.
+ */
 export function findStepStatus(
   { task, runs }: StepWithRuns,
   { atMs, isTrial }: ChainTime,
@@ -89,7 +95,7 @@ export function findStepStatus(
 ): StepStatus {
   if (isTrial) return { run: runs.find((one) => isTrialRun(one) && nominalMsOf(one) === atMs) ?? null, dueAtMs: null };
   const endMs = nextNominalMs(first, atMs, planner);
-  const run = runs.find((one) => !isTrialRun(one) && atMs <= nominalMsOf(one) && nominalMsOf(one) < endMs);
+  const run = runs.find((one) => countsForSchedule(one) && atMs <= nominalMsOf(one) && nominalMsOf(one) < endMs);
   if (run === undefined) {
     const nextAtMs = nextPollAtMs(task);
     return { run: null, dueAtMs: nextAtMs !== null && nextAtMs < endMs ? nextAtMs : null };

@@ -18,6 +18,35 @@ test('a manual run releases no step of another day, and a repair runs that day',
   assert.deepEqual(takePaths(), ['/dump/2027-03-01', '/upload/2027-03-01']);
 });
 
+for (const [variables, expected] of [
+  ['url', { run: 1, state: 'failed' }],
+  ['off', { run: 2, state: 'succeeded' }],
+] as const)
+  test(`with variables ${variables}, the chain shows run ${expected.run} for a failed night after a manual run`, async (t) => {
+    const { put, act, succeed, clock, target } = await startVariables(t);
+    await put('dump', { ...LATE, variables });
+    await put('upload', { after: ['dump'] });
+    target.respond = () => 400;
+    await clock.advance('2027-03-02T08:00:00Z');
+    target.respond = () => 204;
+    await act('dump', 'run');
+    const { steps } = await succeed('GET', '/v1/tasks/key:upload/chain');
+    assert.partialDeepStrictEqual(steps[0].run, expected);
+    assert.equal(steps[1].run.awaits_upstream, expected.state === 'failed');
+  });
+
+test('the chain shows the failed night after a manual run with its own body', async (t) => {
+  const { put, act, succeed, clock, target } = await startVariables(t);
+  await put('dump', { ...LATE, variables: 'off' });
+  await put('upload', { after: ['dump'] });
+  target.respond = () => 400;
+  await clock.advance('2027-03-02T08:00:00Z');
+  target.respond = () => 204;
+  await act('dump', 'run', { body: { table: 'users' } });
+  const { steps } = await succeed('GET', '/v1/tasks/key:upload/chain');
+  assert.deepEqual([steps[0].run.state, steps[1].run.awaits_upstream], ['failed', true]);
+});
+
 test('a later scheduled success stands in for no failed run, and a retry releases the step', async (t) => {
   const { put, act, clock, failing, takePaths } = await startVariables(t, '2027-03-01T22:30:00Z');
   await put('import', { schedule: '0 * * * *' });
