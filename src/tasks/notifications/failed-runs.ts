@@ -74,8 +74,8 @@ export function markFailedRunsReported(task: Task): Task {
   return task.failedRuns === undefined ? task : { ...task, failedRuns: { ...task.failedRuns, isReported: true } };
 }
 
-const countsFailedRuns = ({ definition }: Task): boolean =>
-  definition.alertAfter !== undefined && definition.schedule.kind !== 'once';
+const countsFailedRuns = ({ definition: { alertAfter = 1, schedule } }: Task): boolean =>
+  alertAfter > 1 && schedule.kind !== 'once';
 
 /** The failed runs still count. The earlier due times without a run do not, because `evolve` cannot compute them. */
 function countDueTimesFrom(task: Task, atMs: number): Task {

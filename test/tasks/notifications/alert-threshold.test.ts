@@ -41,6 +41,18 @@ test('a success resets the count, and only an alert is followed by a recovery', 
   assert.match(notifications()[0]?.text ?? '', /failing since 2027-03-01 08:06 UTC: the target responded with 404/);
 });
 
+test('alert_after 1 sends the same text as no value', async (t) => {
+  const texts = [];
+  for (const threshold of [null, 1]) {
+    const fields = { alert_after: threshold, retry: { attempts: 2, backoff: '1s' } };
+    const { sentBy, notifications } = await start(t, fields, FAILS);
+    assert.deepEqual(await sentBy(0.9), ['failed 0']);
+    texts.push(notifications()[0]?.text);
+  }
+  assert.match(texts[0] ?? '', /has failed after 2 attempts: /);
+  assert.equal(texts[1], texts[0]);
+});
+
 test('a task that is stuck behind a distant retry alerts at the last due time, also after a restart', async (t) => {
   for (const overlap of ['skip', 'queue']) {
     const { world, countAt, sentBy, notifications } = await start(t, { ...DISTANT_RETRY, overlap }, FAILS);
