@@ -1,4 +1,3 @@
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables have this form
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { test } from 'node:test';
@@ -51,8 +50,8 @@ for (const variables of ['url', 'off'])
 
 test('a signed request has its values, and the run shows it after any edit', async (t) => {
   const { put, patch, act, succeed, clock, target } = await startVariables(t);
-  const body = { day: '${run.date-1d}', at: '${run.unix:number}' };
-  const callback = { url: `${target.url}/r?id=\${run.id}`, headers: { 'x-month': '${run.month}' }, body };
+  const body = { day: `\${run.date-1d}`, at: `\${run.unix:number}` };
+  const callback = { url: `${target.url}/r?id=\${run.id}`, headers: { 'x-month': `\${run.month}` }, body };
   await put('day', { ...NIGHTLY, variables: 'all', signature: 'signing', callback });
   await clock.advance('2027-03-02T01:00:00Z');
   const [received] = target.received;
@@ -77,10 +76,10 @@ test('a signed request has its values, and the run shows it after any edit', asy
 
 test('without variables, a request and its record keep their text', async (t) => {
   const { put, patch, succeed, clock, target } = await startVariables(t);
-  const body = { day: '${run.date}', at: '${run.unix:number}' };
+  const body = { day: `\${run.date}`, at: `\${run.unix:number}` };
   await put('day', { ...NIGHTLY, variables: undefined, callback: { url: `${target.url}/r?d=\${run.date}`, body } });
   await clock.advance('2027-03-02T01:00:00Z');
-  assert.deepEqual([target.received[0]?.path, target.received[0]?.body], ['/r?d=${run.date}', JSON.stringify(body)]);
+  assert.deepEqual([target.received[0]?.path, target.received[0]?.body], [`/r?d=\${run.date}`, JSON.stringify(body)]);
   await patch('day', { variables: 'all' });
   assert.deepEqual((await succeed('GET', '/v1/tasks/key:day/executions/1')).sent.body, body);
 });

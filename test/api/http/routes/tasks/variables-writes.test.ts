@@ -1,4 +1,3 @@
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: variables have this form
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -56,10 +55,10 @@ test('a write is checked as it leaves the task, with the longest values', async 
   const { put, patch, request, toTask, target } = await startVariables(t);
   const create = async (callback: object) =>
     (await request('POST', '/v1/tasks', toTask('a', { ...NIGHTLY, variables: 'all', callback }))).text;
-  const ids = '${run.id}'.repeat(90);
+  const ids = `\${run.id}`.repeat(90);
   assert.match(await create({ url: `${target.url}/?${ids}` }), /URL longer than 2048/);
   assert.match(await create({ url: target.url, headers: { a: ids + 'x'.repeat(3_000) } }), /headers too long/);
-  await put('day', { ...NIGHTLY, callback: { url: target.url, body: '${run.dat}' } });
+  await put('day', { ...NIGHTLY, callback: { url: target.url, body: `\${run.dat}` } });
   assert.match((await request('PATCH', '/v1/tasks/key:day', { variables: 'all' })).text, /did you mean/);
   const callback = { url: `${target.url}/\${run.dat}` };
   assert.match((await request('PATCH', '/v1/tasks/key:day', { callback })).text, /did you mean/);
@@ -72,12 +71,12 @@ test('every kind of write warns of a variable that is sent literally', async (t)
   const dated = `${url}/\${run.date}`;
   for (const [fields, warning] of [
     [{ callback: { url: dated } }, /--variables url/],
-    [{ callback: { url, headers: { a: '${run.id}' } } }, /--variables all/],
-    [{ callback: { url: dated, body: { at: '${run.unix:number}' } }, variables: 'url' }, /--variables all/],
+    [{ callback: { url, headers: { a: `\${run.id}` } } }, /--variables all/],
+    [{ callback: { url: dated, body: { at: `\${run.unix:number}` } }, variables: 'url' }, /--variables all/],
     [{ callback: { url }, on_success: { url: dated } }, /only to the callback/],
     [{ callback: { url }, variables: 'url' }, /nothing to replace/],
     [{ callback: { url: dated }, variables: 'url', alert_after: 2 }, /alert_after/],
-    [{ callback: { url, body: 'echo ${run:-1}' } }, /^$/],
+    [{ callback: { url, body: `echo \${run:-1}` } }, /^$/],
     [{ callback: { url: dated }, variables: 'url' }, /^$/],
   ] as const) {
     const task = { ...NIGHTLY, on_failure: { url }, ...fields };
@@ -87,7 +86,7 @@ test('every kind of write warns of a variable that is sent literally', async (t)
   }
   const create = (callback: object) =>
     succeed('POST', '/xcron/createTask', { type: 1, format: '0 0 6 * * *', callback });
-  for (const callback of [{ url: dated }, { url, body: { day: '${run.date}' } }])
+  for (const callback of [{ url: dated }, { url, body: { day: `\${run.date}` } }])
     assert.match(String((await create(callback)).warnings), /createTask replaces none/);
   assert.equal((await create({ url })).warnings, undefined);
 });
@@ -95,12 +94,16 @@ test('every kind of write warns of a variable that is sent literally', async (t)
 test('the preview of a new task has the next values, and reads the callback only with variables', async (t) => {
   const { request } = await startVariables(t);
   const preview = (fields: object) => request('POST', '/v1/schedule/preview?count=1', { ...NIGHTLY, ...fields });
-  const callback = { url: 'https://shop.example/${run.date-1d}', headers: { a: '${run.hour}' }, body: ['${run.day}'] };
+  const callback = {
+    url: `https://shop.example/\${run.date-1d}`,
+    headers: { a: `\${run.hour}` },
+    body: [`\${run.day}`],
+  };
   const noteOf = async (fields: object) => (await preview(fields)).json.next[0].note;
-  assert.equal(await noteOf({ callback, variables: 'url' }), '${run.date-1d} = 2027-03-01');
+  assert.equal(await noteOf({ callback, variables: 'url' }), `\${run.date-1d} = 2027-03-01`);
   assert.match(await noteOf({ callback, variables: 'all', jitter: '5m' }), /hour\} = 00; \$\{run\.day\} = 02/);
   assert.equal(await noteOf({ callback: 7 }), undefined);
-  assert.match((await preview({ callback: { url: '${run.dat}' }, variables: 'url' })).text, /did you mean/);
+  assert.match((await preview({ callback: { url: `\${run.dat}` }, variables: 'url' })).text, /did you mean/);
   assert.match((await preview({ callback: { url: 7 }, variables: 'url' })).text, /must have strings/);
   assert.match((await preview({ callback, variables: 'url', schedule: ONCE })).text, NEEDS_UTC);
 });
@@ -111,7 +114,7 @@ test('a cluster with a member of 0.9.0 refuses variables in every write', async 
   t.after(() => served.stop());
   const send = (method: 'POST' | 'PUT' | 'PATCH', path: string, json: object) =>
     served.request(method, `/v1/tasks${path}`, { json, headers: { authorization: `Bearer ${token}` } });
-  const task = { ...NIGHTLY, callback: { url: 'https://target.example/${run.date}' }, variables: 'url' };
+  const task = { ...NIGHTLY, callback: { url: `https://target.example/\${run.date}` }, variables: 'url' };
   assertProblem(await send('POST', '', task), 'feature_level_too_low');
   assert.match((await send('POST', '/bulk', { tasks: [task] })).text, /feature_level_too_low/);
   assert.equal((await send('PUT', '/key:day', { ...task, variables: 'off' })).status, 201);
