@@ -75,7 +75,7 @@ export const FIELDS: Record<GeneratedField, FieldGenerator> = {
   retention: { values: ['1m'], neutral: ['1m'], weight: 1 },
   description: { values: ['a text'], neutral: ['a text'], weight: 1 },
   success_if: { values: [{ not_contains: ['Fatal'] }], neutral: [{ not_contains: ['Fatal'] }], weight: 1 },
-  variables: { values: ['url', 'all'], neutral: ['off', 'all'], weight: 1 },
+  variables: { values: ['url', 'all'], neutral: ['off'], weight: 1 },
   alert_after: { values: [2, 3], neutral: [1], weight: 3 },
 };
 

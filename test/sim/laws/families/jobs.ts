@@ -17,7 +17,16 @@ import {
 import type { Behaviour } from '../world/targets.ts';
 
 /** The fields that only jobs have, or only callbacks. A job's `name` is its type. */
-const UNSHARED_FIELDS = ['name', 'signature', 'success_if', 'priority', 'group', 'group_concurrency', 'deadline'];
+const UNSHARED_FIELDS = [
+  'name',
+  'signature',
+  'success_if',
+  'variables',
+  'priority',
+  'group',
+  'group_concurrency',
+  'deadline',
+];
 
 function toSharedBehaviour(target: Behaviour): Behaviour {
   // A worker has no host that could be unreachable.

@@ -2,13 +2,15 @@
  * Stands in for the sockets under the production sender, so that a callback takes virtual time. The task with the key
  * `a` calls `http://a.test/a`: each task has its own host, and therefore its own circuit breaker.
  */
+import assert from 'node:assert/strict';
 import type { Client, Dispatcher } from 'undici';
 import type { Connection } from '../../../../src/node/delivery/http/connections/connection-pools.ts';
 import type { SenderOptions } from '../../../../src/node/delivery/http/sender.ts';
-import { ALERTS_URL, type Headers, type TargetHost, type Targets } from './targets.ts';
+import { ALERTS_URL, type Headers, nominalAtOf, type TargetHost, type Targets } from './targets.ts';
 
 export const originOf = (key: string): string => `http://${key}.test`;
-export const callbackOf = (key: string) => ({ url: `${originOf(key)}/${key}` });
+const VARIABLE = `\${run.time}`;
+export const callbackOf = (key: string) => ({ url: `${originOf(key)}/${key}?at=${VARIABLE}` });
 const keyOf = (url: string | URL): string => new URL(url).hostname.replace('.test', '');
 
 const CONNECT_MS = 1;
@@ -55,10 +57,12 @@ export class HttpTargets {
   }
 
   #serve(connection: Connection, request: Dispatcher.DispatchOptions, handler: Dispatcher.DispatchHandler): void {
+    const headers = parseHeaders(request.headers as readonly string[]);
+    assertVariable(request.path, headers);
     const response =
       connection.origin + request.path === ALERTS_URL
         ? this.#targets.receiveAlert(JSON.parse(String(request.body)))
-        : this.#targets.receiveRun(keyOf(connection.origin), parseHeaders(request.headers as readonly string[]));
+        : this.#targets.receiveRun(keyOf(connection.origin), headers);
     this.#host.after(response.afterMs, () => {
       if (!this.#open.has(connection)) return;
       handler.onResponseStart?.(CONTROLLER, response.status, {});
@@ -66,6 +70,12 @@ export class HttpTargets {
       response.onDelivered();
     });
   }
+}
+
+/** Whatever has happened to a run, its variable is either literal or has the nominal time. */
+function assertVariable(path: string, headers: Headers): void {
+  const [, at = VARIABLE] = path.split('?at=');
+  if (at !== VARIABLE) assert.equal(Date.parse(at), Date.parse(nominalAtOf(headers)), path);
 }
 
 const createRefusal = (): Error =>

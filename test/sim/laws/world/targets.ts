@@ -92,7 +92,7 @@ export class Targets {
   }
 
   receiveRun(key: string, headers: Headers): PlannedResponse {
-    const nominalAt = headers['xcron-nominal-at'] ?? headers['xcron-scheduled-at'] ?? '';
+    const nominalAt = nominalAtOf(headers);
     const isFirst = !this.calls.some((other) => other.key === key && other.nominalAt === nominalAt);
     const call: Call = { key, atMs: this.#host.clock.nowMs(), nominalAt, status: null };
     this.calls.push(call);
@@ -114,3 +114,6 @@ export class Targets {
     return { status: 202, afterMs: PROMPT_MS, onDelivered: () => this.#host.after(afterMs + REPORT_DELAY_MS, report) };
   }
 }
+
+export const nominalAtOf = (headers: Headers): string =>
+  headers['xcron-nominal-at'] ?? headers['xcron-scheduled-at'] ?? '';
