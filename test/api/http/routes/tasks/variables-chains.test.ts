@@ -99,3 +99,12 @@ test('the advice for a new upstream task with variables releases the first run',
   await clock.advance('2027-03-01T23:30:00Z');
   assert.deepEqual(takePaths(), ['/dump/2027-03-01', '/upload/2027-03-01']);
 });
+
+for (const timing of [NIGHTLY, { ...NIGHTLY, schedule: '@every 24h', starts_at: '2027-03-01T23:30:00Z' }])
+  test(`a step that inherits ${timing.schedule} has the date in the zone of its upstream task`, async (t) => {
+    const { put, clock, takePaths } = await startVariables(t);
+    await put('dump', timing);
+    await put('upload', { after: ['dump'] });
+    await clock.advance('2027-03-02T01:00:00Z');
+    assert.deepEqual(takePaths(), ['/dump/2027-03-02', '/upload/2027-03-02']);
+  });
