@@ -38,6 +38,7 @@ export interface Reference {
 
 /** URL libraries and forms percent-encode a reference. The second group is absent if the brace is never closed. */
 const REFERENCE = /(?:\$|%24)(?:\{|%7b)run((?:[.:]|%3a)(?:(?!%7d)[\w.:+% -]){0,40})(\}|%7d)?/gi;
+const BARE_NAME = new RegExp(String.raw`(?:\$|%24)(?:\{|%7[bB])(${VARIABLE_NAMES.join('|')})(?:[-+}]|%7[dD])`);
 const EXPRESSION = /^\.([a-z_]+)(?:([+-]\d{1,4})([a-z]+))?$/;
 /** A whole JSON string that is no member name. */
 const NUMBER_REFERENCE = /(?<!\\)"(\$\{run\.unix(?:_ms)?(?:[+-]\w{1,6})?):number\}"(?!\s*:)/g;
@@ -75,12 +76,18 @@ export function replaceVariables(text: string, evaluate: (variable: Variable) =>
 /** Turns the JSON string `"${run.unix:number}"` into `${run.unix}`, whose value is then a JSON number. */
 export const unquoteNumbers = (body: string): string => body.replace(NUMBER_REFERENCE, '$1}');
 
-/** Returns the references in the parts of the callback that `scope` covers. */
+/** Returns the parts of the callback that `scope` covers. */
+function listCoveredTexts({ url, headers, body }: CallbackTexts, scope: VariableScope): readonly string[] {
+  return scope === 'url' ? [url] : [url, ...Object.values(headers), unquoteNumbers(body ?? '')];
+}
+
 export function* findCallbackReferences(callback: CallbackTexts, scope: VariableScope): Generator<Reference> {
-  yield* findReferences(callback.url);
-  if (scope === 'url') return;
-  for (const value of Object.values(callback.headers)) yield* findReferences(value);
-  if (callback.body !== null) yield* findReferences(unquoteNumbers(callback.body));
+  for (const text of listCoveredTexts(callback, scope)) yield* findReferences(text);
+}
+
+/** Returns the first name that is written without `run.`, as in `${date}`. */
+export function findBareName(callback: CallbackTexts, scope: VariableScope): string | undefined {
+  return listCoveredTexts(callback, scope).flatMap((text) => BARE_NAME.exec(text)?.[1] ?? [])[0];
 }
 
 /** Returns the first reference to a local date or time of day. */

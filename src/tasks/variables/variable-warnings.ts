@@ -4,7 +4,14 @@ import { isReceiverUrl } from '../callbacks/receiver.ts';
 import type { TaskDraft } from '../decide/command.ts';
 import { isJobPayload } from '../jobs/job-type.ts';
 import type { TaskDefinition } from '../task.ts';
-import { findCallbackReferences, findReferences, hasReference, splitAtPath, unquoteNumbers } from './references.ts';
+import {
+  findBareName,
+  findCallbackReferences,
+  findReferences,
+  hasReference,
+  splitAtPath,
+  unquoteNumbers,
+} from './references.ts';
 
 type WrittenTask = Pick<TaskDraft, 'name' | 'callback' | 'variables' | 'onFailure' | 'onSuccess'>;
 
@@ -44,6 +51,9 @@ export function findVariableWarning(definition: TaskDefinition): string | null {
   const { callback, variables, alertAfter = 1 } = definition;
   const literalWarning = findLiteralVariableWarning(definition);
   if (literalWarning !== null || variables === undefined) return literalWarning;
+  const bareName = findBareName(callback, variables);
+  if (bareName !== undefined)
+    return `\${${bareName}} is sent literally: to have it replaced, write \${run.${bareName}}`;
   if (findCallbackReferences(callback, variables).next().done === true)
     return '"variables" has nothing to replace: in a shell, put the text in single quotation marks';
   if (alertAfter > 1 && definition.schedule.kind !== 'once')
