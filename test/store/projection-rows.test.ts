@@ -61,6 +61,7 @@ test('an execution with every optional field survives an encode/decode round tri
     isRepeat: true,
     isReplaced: true,
     mayBeSent: true,
+    requestedBy: 'user:ana@example.com',
     cancelledBy: 'operator',
     countsAs: 'failed',
     output: '{}',

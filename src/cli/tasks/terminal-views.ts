@@ -42,6 +42,17 @@ export function describeSupersededRuns(runs: readonly ReceivedRun[]): readonly s
   );
 }
 
+/** Returns one line for each caller who has requested some of the runs, because a backfill has many. */
+export function describeRequesters(runs: readonly ReceivedRun[]): readonly string[] {
+  const byRequester = Map.groupBy(runs, ({ requested_by }) => requested_by);
+  return [...byRequester].flatMap(([requester, requested]) => {
+    if (requester === undefined) return [];
+    const numbers = requested.map(({ run }) => run).join(', ');
+    const subject = requested.length > 1 ? `Runs ${numbers} were` : `Run ${numbers} was`;
+    return [`${subject} requested by ${requester}`];
+  });
+}
+
 /** A table drops the column of the last run if it is too wide. */
 const MESSAGE_CHARS_MAX = 40;
 

@@ -53,7 +53,7 @@ export function decideCancelRun(
       return refused(createRefusal('task_paused', 'the task is paused: resume it first, or stop its whole backfill'));
     const plan = { ...backfill, ...next, sinceMs: scheduledAtMs + 1 };
     requires.push({ type: 'run-is-next', taskId, run: task.runCount + 1 });
-    events.push(createBackfillRunEvent(task, task.runCount + 1, plan, context));
+    events.push(createBackfillRunEvent(task, task.runCount + 1, plan, execution, context));
   }
 
   events.push({ type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null, isStopped: true });

@@ -6,7 +6,7 @@ import type { TaskSummary } from '../task-summary.ts';
 const SCHEDULER_RECORD_TYPES = ['SuccessMissed', 'TaskReplanned', 'TaskCompleted'];
 
 /** Whether the record is of a change to the task, of a run that a change dropped, or of a run that a client skipped. */
-const isChange = ({ type, by, nominalMs }: TaskRecord): boolean =>
+export const isChange = ({ type, by, nominalMs }: Pick<TaskRecord, 'type' | 'by' | 'nominalMs'>): boolean =>
   type === 'DueTimesSkipped' ? by !== 'schedule' || nominalMs !== undefined : !SCHEDULER_RECORD_TYPES.includes(type);
 
 /**

@@ -35,7 +35,7 @@ export function skipWaitingRun(task: Task, execution: Execution, reason: SkipRea
   }
   const next = nextBackfillRun(backfill.left, task, context.planner);
   const plan = next && { ...backfill, ...next, sinceMs: scheduledAtMs + 1 };
-  const continuation = plan === null ? [] : [createBackfillRunEvent(task, runCount + 1, plan, context)];
+  const continuation = plan === null ? [] : [createBackfillRunEvent(task, runCount + 1, plan, execution, context)];
   return { requires: [isNext], events: [...continuation, ...listEndEvents(task, execution, { reason })] };
 }
 

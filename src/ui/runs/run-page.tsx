@@ -28,7 +28,7 @@ import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
 import { DiagnosisAlert } from '../tasks/diagnosis-alert.tsx';
-import { AttemptList, NextAttempt, RunBadge, TriggerBadges } from '../tasks/executions.tsx';
+import { AttemptList, NextAttempt, RunBadge, RunRequester, TriggerBadges } from '../tasks/executions.tsx';
 import { getJobPayload, JobHeartbeats, JsonPanel, PriorityAndGroup } from '../tasks/job-panels.tsx';
 import { MailFacts } from '../tasks/mail-facts.tsx';
 import { DiscardDialog, isDiscardable, isRetryable } from '../tasks/task-actions.tsx';
@@ -140,6 +140,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
             )}
             {timing === null ? null : <p class="small">{timing}</p>}
             {state === 'waiting' && isPaused ? <p>The run is waiting because the task is paused.</p> : null}
+            <RunRequester execution={execution} />
             <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} isJob={isJob} />
           </Panel>
         </div>

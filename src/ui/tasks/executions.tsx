@@ -14,6 +14,7 @@ import {
   splitExcerpt,
 } from '../runs/run-labels.ts';
 import { awaitsUpstream, listUnmetUpstream } from '../runs/upstream-wait.ts';
+import { describeRecordActor } from './history-labels.ts';
 
 interface NextAttemptProps {
   readonly execution: Execution;
@@ -50,6 +51,17 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
         </p>
       )}
     </>
+  );
+}
+
+/** Shows who requested a manual run, a backfill or a chain. */
+export function RunRequester({ execution: { requested_by } }: { readonly execution: Execution }) {
+  const actor = requested_by == null ? null : describeRecordActor({ by: requested_by });
+  if (actor === null) return null;
+  return (
+    <p class="small">
+      Requested by <bdi>{actor}</bdi>
+    </p>
   );
 }
 

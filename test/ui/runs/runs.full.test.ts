@@ -120,6 +120,19 @@ describe('the Runs page and the task page in a browser', () => {
     assert.equal(await row.locator('.task-cell').textContent(), `${url}${id}`);
   });
 
+  test('the page of a run names its requester', async (t) => {
+    const { id } = await client.create({ schedule: NEVER_DUE, callback: callback('good') });
+    t.after(() => client.cancel(id));
+    await client.run(id);
+    const { page } = await openPage(t, browser, `${node.url}/#/cluster`);
+    await page.route(`**/v1/tasks/${id}/executions/1*`, async (route) => {
+      const run = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...run, requested_by: 'user:ana@example.com' } });
+    });
+    await page.goto(`${node.url}/#/tasks/${id}/runs/1`);
+    await page.getByText('Requested by ana@example.com').waitFor();
+  });
+
   test('the Runs page does not present an incomplete scan as an empty list', async (t) => {
     const { page } = await openPage(t, browser, `${node.url}/#/cluster`);
     await page.route('**/v1/executions?*', (route) => route.fulfill({ json: { items: [], next_cursor: 'next' } }));
