@@ -64,6 +64,15 @@ export const AIOSMTPD: SystemTool = {
   neededFor: 'alerts through a real SMTP server',
 };
 
+/** Debian's build reads its templates from `/usr/share`, so it does not run from an unpacked package. */
+export const ALERTMANAGER: SystemTool = {
+  command: 'prometheus-alertmanager',
+  substitute: 'alertmanager',
+  debianPackage: 'prometheus-alertmanager',
+  installHint: 'run the check in a Debian container',
+  neededFor: 'paging a team',
+};
+
 /** The programs that the full tier needs, beyond standard ones such as bash and tar. */
 export const SYSTEM_TOOLS: readonly SystemTool[] = [
   {

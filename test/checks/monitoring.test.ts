@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { stringify } from 'yaml';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { SCHEDULES_PER_NAMESPACE_MAX } from '../../src/node/service/reads/schedule-health.ts';
 import { dashboardExpressions, substituteGrafanaVariables } from '../ops/grafana-dashboard.ts';
 import { ROOT } from '../support/project-files.ts';
 import { findPromtool } from './promtool.ts';
@@ -29,6 +30,37 @@ describe('the Prometheus configuration', () => {
   test('promtool accepts the alert rules', () => assertPromtoolPasses('check', 'rules', 'alerts.yaml'));
   test('each alert fires on its condition, and none fires for a healthy cluster', () =>
     assertPromtoolPasses('test', 'rules', 'alerts.test.yaml'));
+  test('a full namespace keeps the alert of a displaced schedule, and does not delay the recovery of another', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'xcron-alerts-'));
+    const toSeries = (namespace: string, id: string, values: string) => ({
+      series: `xcron_schedule_unhealthy{job="xcron",task_namespace="${namespace}",task_id="${id}"}`,
+      values,
+    });
+    const flood = Array.from({ length: SCHEDULES_PER_NAMESPACE_MAX }, (_, at) =>
+      toSeries('search', `${at}`, '_x21 1x9 stale'),
+    );
+    const expr = 'count by (task_id) (ALERTS{alertname="XcronScheduleUnhealthy",alertstate="firing"})';
+    const scenario = {
+      interval: '1m',
+      input_series: [
+        { series: 'xcron_schedule_health_known{job="xcron"}', values: '1x40' },
+        toSeries('search', 'displaced', '1x20 stale'),
+        toSeries('billing', 'recovered', '1x20 stale'),
+        ...flood,
+      ],
+      promql_expr_test: [
+        { expr, eval_time: '30m', exp_samples: [{ labels: '{task_id="displaced"}', value: 1 }] },
+        { expr, eval_time: '34m', exp_samples: [] },
+      ],
+    };
+    try {
+      const file = join(folder, 'flood.test.yaml');
+      writeFileSync(file, stringify({ rule_files: [join(PROMETHEUS, 'alerts.yaml')], tests: [scenario] }));
+      assertPromtoolPasses('test', 'rules', file);
+    } finally {
+      removeOwn(folder);
+    }
+  });
   test('promtool accepts every query of the Grafana dashboard', () => {
     const folder = mkdtempSync(join(tmpdir(), 'xcron-dashboard-'));
     try {

@@ -1,7 +1,15 @@
 /** The checks of `npm run verify`. docs/contributing/checks.md says what each one verifies. */
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { AIOSMTPD, GO, NATS_SERVER, NGINX, OPENSSL, type SystemTool } from '../../ops/tools/system-tools.ts';
+import {
+  AIOSMTPD,
+  ALERTMANAGER,
+  GO,
+  NATS_SERVER,
+  NGINX,
+  OPENSSL,
+  type SystemTool,
+} from '../../ops/tools/system-tools.ts';
 import { FAKETIME } from '../harness/clock-shift.ts';
 import { TOOL_FOLDERS } from '../runner/tiers.ts';
 
@@ -60,6 +68,7 @@ const FAULTS_SEED = 35;
 const QUIET_FAULTS = ['lost-wal', 'damaged-task', 'wrong-clock', 'clock-steps'];
 /** Further seeds, upgrades from older releases, and slow checks of deployments. Every other check is in CI. */
 const RELEASE_CHECKS = [
+  'paging',
   ...['properties', 'simulated-nodes', 'simulator', 'host-matrix', 'kills', 'older-releases', 'full-volume'],
   ...['workers', 'login-proxy', 'package', 'client-runtimes', 'client-integrations', 'nats-servers', 'credentials'],
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail', 'node-versions'],
@@ -176,6 +185,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'tools', lane: 'waits', command: tests(...globSync(`test/{${TOOL_FOLDERS}}/**/*.test.ts`).sort()) },
     { name: 'kubernetes', lane: 'waits', command: checkTests('kubernetes') },
     { name: 'monitoring', lane: 'waits', command: checkTests('monitoring') },
+    { name: 'paging', lane: 'waits', command: checkTests('paging'), needs: [ALERTMANAGER, NATS_SERVER] },
 
     { name: 'counts', lane: 'computes', command: checkTests('counts', 'payload-reads') },
     { name: 'pinned-seeds', lane: 'computes', command: checkTests('pinned-node-seeds') },

@@ -19,6 +19,7 @@ import { dryRunWrite } from '../../../src/node/service/dry-run.ts';
 import { createReadDispatcher } from '../../../src/node/service/reads/dispatcher.ts';
 import { createForecastCache } from '../../../src/node/service/reads/forecast.ts';
 import { createDeadLetterCounts } from '../../../src/node/service/reads/job-reads.ts';
+import { ScheduleHealthReader } from '../../../src/node/service/reads/schedule-health.ts';
 import { TaskHealthReader } from '../../../src/node/service/reads/task-health.ts';
 import { TaskInventoryCache } from '../../../src/node/service/reads/task-inventory.ts';
 import { buildScopedList, buildTargetList, retryTargets } from '../../../src/node/service/target-queries.ts';
@@ -228,6 +229,7 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
     backlogs: jobs.backlogs,
     listWorkers: () => workers,
   } as never);
+  const taskHealth = new TaskHealthReader({ ...common, readOutages });
   const reader = createReadDispatcher({
     replica: { readBarrier: async () => !readsRefused },
     leadership: { timeoutReason: 'no_leader' },
@@ -236,7 +238,12 @@ export function createFakeNode(clock = createManualClock(), history = HISTORY): 
     sources: {
       ...common,
       ...{ scheduler, statistics, pathLatency, jobs },
-      taskHealth: new TaskHealthReader({ ...common, readOutages }),
+      taskHealth,
+      scheduleHealth: new ScheduleHealthReader({
+        clock,
+        leaderTerm: () => 1,
+        scan: (signal) => taskHealth.scanSchedules(signal),
+      }),
       deadLetterCounts: createDeadLetterCounts(common),
       workers: { query: async (list, scope) => read(await workerQueries.queryLocally(list, scope)) },
       inventory: new TaskInventoryCache(projection, clock),

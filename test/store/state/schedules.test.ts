@@ -59,3 +59,21 @@ test('the queries for schedules respect scopes, and other tasks do not displace 
   const { rows } = await reader.list({ state: 'blocked', filter: { isRecurring: true }, after: null, limit: 50 });
   assert.equal(rows.length, 9);
 });
+
+test('namespaces share the limit of schedules to assess, so that a flood in one hides no other', async (t) => {
+  const directory = temporaryDirectory();
+  const projection = await openManualFlushProjection(directory);
+  t.after(async () => {
+    await projection.close();
+    removeDirectory(directory);
+  });
+  const given = new Scenario();
+  for (let at = 0; at < 20; at += 1) given.create({ schedule: '* * * * *', namespace: 'search' });
+  given.create({ schedule: '@hourly', namespace: 'billing' });
+  given.create({ schedule: '@hourly' });
+  for (const [at, entry] of given.entries.entries()) await applyToProjection(projection, at + 1, entry);
+  const ids = await projection.schedulesToAssess(START_MS + 7_200_000, 5);
+  const tasks = await Promise.all(ids.map((taskId) => projection.readTaskSummary(taskId)));
+  const namespaces = tasks.map(({ definition }) => definition.namespace ?? '');
+  assert.deepEqual(namespaces.sort(), ['', 'billing', 'search', 'search', 'search']);
+});

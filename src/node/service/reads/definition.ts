@@ -18,6 +18,7 @@ import type { WorkerQueries } from '../worker-queries.ts';
 import type { ForecastCache } from './forecast.ts';
 import { readSummaries } from './read-summaries.ts';
 import type { ResultCache } from './result-cache.ts';
+import type { ScheduleHealthReader } from './schedule-health.ts';
 import type { TaskHealthReader } from './task-health.ts';
 import type { TaskInventoryCache } from './task-inventory.ts';
 
@@ -37,6 +38,7 @@ export interface RunCounts {
 /** What queries read from. */
 export interface ReadSources extends Pick<NodeContext, 'projection' | 'planner' | 'clock'> {
   readonly taskHealth: TaskHealthReader;
+  readonly scheduleHealth: ScheduleHealthReader;
   readonly inventory: TaskInventoryCache;
   readonly forecast: ForecastCache;
   readonly deadLetterCounts: ResultCache<RunCounts>;
