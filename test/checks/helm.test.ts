@@ -198,6 +198,17 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     });
   });
 
+  test('a node accepts the settings of single sign-on, with the grants as a list or as text', async (t) => {
+    const grants = ['Platform Team=admin', 'billing=editor:billing'];
+    for (const given of [grants, grants.join(',')]) {
+      const settings = { 'oidc-issuer': 'https://login.example', 'oidc-audience': 'xcron', 'oidc-grants': given };
+      const [pod] = await createRelease(t, { settings });
+      assert.deepEqual(validateEnvironment({ ...pod?.environment }), []);
+      assert.equal(pod?.environment.XCRON_OIDC_GRANTS, grants.join(','));
+    }
+    assert.throws(() => render({ settings: { 'oidc-grants': ['cn=ops,ou=teams=admin'] } }), /oidc-grants/);
+  });
+
   test('a node accepts the mail settings', async (t) => {
     const [pod] = await createRelease(t, { mail: MAIL, settings: { 'on-failure-url': 'mailto:ops@a.example' } });
     assert.deepEqual(validateEnvironment({ ...pod?.environment }), []);

@@ -32,6 +32,10 @@ fullnameOverride: ""
 existingSecret: ""
 
 # Other settings from docs/settings.md, by flag name. Example: { default-timezone: Europe/Berlin }
+# A setting with several values can be a list. Example for single sign-on:
+#   oidc-issuer: https://login.example.com
+#   oidc-audience: xcron
+#   oidc-grants: ["platform=admin", "billing=editor:billing"]
 settings:
   trace-context: continue
 # Additional environment variables, in Kubernetes syntax. Use them for settings that come from a Secret.

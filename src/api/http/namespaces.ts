@@ -10,6 +10,9 @@ export { NAMESPACE_PATTERN };
 export const NAMESPACE_FORMAT_MESSAGE =
   'must have 1 to 64 letters, digits, dots, hyphens and underscores, and begin with a letter or a digit';
 
+/** Chooses among the namespaces of a person if neither the path nor the query names one. API tokens ignore it. */
+export const NAMESPACE_HEADER = 'xcron-namespace';
+
 const NAMESPACE = new RegExp(NAMESPACE_PATTERN);
 export const isNamespace = (name: string): boolean => NAMESPACE.test(name);
 

@@ -7,7 +7,7 @@ import type { RequestContext } from '../../node/service/client-request.ts';
 import type { Role } from '../../tasks/access/grant.ts';
 import type { HostProcessControls } from '../admin/operation.ts';
 import type { JsonOf } from '../admin/schema-builders.ts';
-import type { Caller } from './auth/authenticate.ts';
+import type { Caller } from './auth/caller.ts';
 import type { ResponseBufferBudget } from './connections/backpressure.ts';
 import type { PollPacer } from './connections/poll-pacer.ts';
 import type { JsonBody } from './requests/json-body.ts';

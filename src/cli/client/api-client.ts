@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
-import { addNamespaceToPath } from '../../api/http/namespaces.ts';
+import { addNamespaceToPath, NAMESPACE_HEADER } from '../../api/http/namespaces.ts';
 import type { ResponseOf, RouteId } from '../../api/http/response-types.ts';
 import { describeForeignResponse, isGatewayStatus } from '../../client/errors.ts';
 import { createNodePool, type NodeAttempt, type NodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
@@ -128,6 +128,8 @@ export function createApiClient(
 ): ApiClient {
   const servers = parseNodeUrls(given);
   const authorization: Readonly<Record<string, string>> = token === null ? {} : { authorization: `Bearer ${token}` };
+  // Some paths have no place for the namespace, by which the node chooses among the roles of a person.
+  const namespaceHeader = namespace === null ? {} : { [NAMESPACE_HEADER]: namespace };
   const toNamespacedPath = (path: string): string => (namespace === null ? path : addNamespaceToPath(namespace, path));
   const explainMissingRoute = (result: ApiResponse, path: string, server: string): ApiResponse =>
     result.ok || result.code !== 'route_not_found' || toNamespacedPath(path) === path
@@ -146,6 +148,7 @@ export function createApiClient(
       accept: 'application/json, application/problem+json',
       ...(request.body === undefined ? {} : { 'content-type': 'application/json' }),
       ...authorization,
+      ...namespaceHeader,
       ...request.headers,
     };
     try {
@@ -185,7 +188,7 @@ export function createApiClient(
     const { contentType, description, headersTimeoutMs } = kind;
     try {
       const { request: call } = await import('undici');
-      const headers = { accept: `${contentType}, application/problem+json`, ...authorization };
+      const headers = { accept: `${contentType}, application/problem+json`, ...authorization, ...namespaceHeader };
       const timeouts = { headersTimeout: headersTimeoutMs, bodyTimeout: STREAM_IDLE_TIMEOUT_MS };
       const response = await call(`${server}${toNamespacedPath(path)}`, { headers, signal, ...timeouts });
       const isStream = String(response.headers['content-type']).startsWith(contentType);

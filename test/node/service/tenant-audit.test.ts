@@ -10,6 +10,7 @@ import {
 } from '../../../src/tasks/limits.ts';
 import { startMemoryCluster } from '../../harness/memory-cluster.ts';
 import { createManualClock } from '../../sim/year/manual-clock.ts';
+import { startSignOnNode } from '../../support/sign-on-node.ts';
 import { ROOT_TOKEN, startTenantNode } from '../../support/tenant-node.ts';
 
 test("a tenant's operations evict only its own from the audit log", async (t) => {
@@ -27,6 +28,16 @@ test("a tenant's operations evict only its own from the audit log", async (t) =>
   assert.deepEqual(await readCallers(mail), ofMail);
   assert.deepEqual(await readCallers(billing), ['token:billing']);
   assert.deepEqual(await readCallers(await createToken('tagged', { tags: ['reports'] })), []);
+});
+
+test("a person's calendar changes evict no record of the cluster", async (t) => {
+  const { call, createToken, signIn } = await startSignOnNode(t);
+  await createToken('ops', { role: 'operator' });
+  const person = signIn('billing');
+  for (let count = 0; count <= AUDIT_LOG_RECORDS_MAX; count += 1)
+    await call(person, 'PUT', '/v1/namespaces/billing/calendars/days', [`2027-06-0${1 + (count % 2)}`]);
+  const { items } = await call<{ items: { by: string }[] }>(ROOT_TOKEN, 'GET', '/v1/cluster/audit');
+  assert.deepEqual([items[0]?.by, items.at(-1)?.by], ['user:ada@example.com', 'token']);
 });
 
 test('namespaces without a token share a limited part of the audit log', () => {

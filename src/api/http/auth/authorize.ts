@@ -5,8 +5,9 @@ import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
 import { type ApiError, apiError, fieldError, refusalToApiError } from '../responses/api-error.ts';
 import type { HandlerDeps } from '../responses/respond.ts';
 import type { ApiContext, ApiRequest, ApiRoute } from '../route.ts';
-import type { Caller } from './authenticate.ts';
+import type { Caller } from './caller.ts';
 import { maskAlertUrls } from './masked-alerts.ts';
+import type { RoutedRequest } from './request-grant.ts';
 
 /**
  * Returns a function that provides the handler dependencies for a caller, with a view of the node that is limited to
@@ -45,6 +46,20 @@ export function createHandlerDepsProvider(
 /** Returns the minimum role for a route. */
 export const getRequiredRole = ({ role, method }: Pick<ApiRoute, 'role' | 'method'>): Role =>
   role ?? (method === 'GET' ? 'viewer' : 'editor');
+
+export function toRoutedRequest(
+  route: ApiRoute,
+  { params, query }: Pick<ApiRequest, 'params' | 'query'>,
+): RoutedRequest {
+  return {
+    routeId: route.id,
+    isScopedWrite: getRequiredRole(route) === 'editor' && route.coversAllTasks !== true,
+    hasTaskId: params.task_id?.startsWith('key:') === false,
+    pathNamespace: params.namespace,
+    // The query is not validated yet, so the parameter may be an array.
+    queryNamespace: query.namespace?.toString(),
+  };
+}
 
 /**
  * `isViewerDryRun` admits a viewer to a write route. That excludes a viewer with tags, because a dry run shows which keys

@@ -3,8 +3,9 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../../lib/base/clock.ts';
 import { invariant } from '../../../lib/base/invariant.ts';
 import type { Result } from '../../../lib/base/result.ts';
-import type { Authenticator, Caller } from '../auth/authenticate.ts';
-import { authorize } from '../auth/authorize.ts';
+import type { Authenticator } from '../auth/authenticate.ts';
+import { authorize, toRoutedRequest } from '../auth/authorize.ts';
+import type { Caller } from '../auth/caller.ts';
 import { FAST_PATH_BODY_BYTES_MAX, FAST_PATH_HEAD_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';
 import type { JsonBody } from '../requests/json-body.ts';
 import type { ApiError } from '../responses/api-error.ts';
@@ -60,7 +61,7 @@ interface FastConnection {
   readonly socket: Socket;
   /** The time at which the connection became idle, or null while a request is in flight. */
   idleSinceMs: number | null;
-  /** A request that waits for the rest of its body, or for the leader to confirm its token. */
+  /** A request that waits for the rest of its body, or for the verification of its token. */
   held: Buffer | null;
   /** Whether the connection is unused or holds a request. */
   isWaiting: boolean;
@@ -144,7 +145,7 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
     if (!isAccepted || !tryServe(connection.held)) connection.fallBack();
   }
 
-  /** Returns a promise if the leader must confirm the token first. */
+  /** Returns a promise if the token must be verified first. */
   function acceptHead(received: Buffer): boolean | Promise<boolean> {
     caller = null;
     head = parseFastPathHead(received);
@@ -153,7 +154,8 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
     fastRoute = head === null ? undefined : routes.get(head.path.replace(NAMESPACE_IN_PATH, '{namespace}'));
     if (head === null || fastRoute === undefined) return false;
     const requestHead = { url: head.path, headers: head.headers, rawHeaders: head.rawHeaders };
-    const authResult = authenticator.validateHead(requestHead) ?? authenticator.authenticate(requestHead);
+    const routed = toRoutedRequest(fastRoute.route, { params, query: NO_PARAMS });
+    const authResult = authenticator.validateHead(requestHead) ?? authenticator.authenticate(requestHead, routed);
     if (authResult instanceof Promise) return authResult.then((result) => !('failed' in result));
     if ('failed' in authResult) return false;
     caller = authResult;

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../lib/base/clock.ts';
-import { REQUEST_HEAD_BYTES_MAX, REQUEST_HEADERS_MAX } from '../limits.ts';
+import { REQUEST_HEADERS_MAX } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import { ERROR_CATALOGUE } from '../responses/error-catalogue.ts';
 import { toProblemJson } from '../responses/problem-json.ts';
@@ -34,7 +34,10 @@ interface LatestExchange {
   readonly previousResponse: ServerResponse | null;
 }
 
-export function createMalformedRequestHandler(clock: Pick<Clock, 'nextTurn'>): MalformedRequestHandler {
+export function createMalformedRequestHandler(
+  clock: Pick<Clock, 'nextTurn'>,
+  headBytesMax: number,
+): MalformedRequestHandler {
   const latestBySocket = new WeakMap<Socket, LatestExchange>();
   const failed = new WeakSet<Socket>();
   const rejected = new WeakSet<IncomingMessage>();
@@ -57,7 +60,7 @@ export function createMalformedRequestHandler(clock: Pick<Clock, 'nextTurn'>): M
     failed.add(socket);
     const newest = latestBySocket.get(socket)?.request;
     if (newest?.complete === false) rejected.add(newest);
-    const finish = (): void => closeWithError(socket, parserErrorToApiError(code));
+    const finish = (): void => closeWithError(socket, parserErrorToApiError(code, headBytesMax));
     const pending = lastPendingResponse(socket);
     if (pending === null) finish();
     else pending.once('finish', finish);
@@ -111,12 +114,12 @@ export function closeWithError(socket: Duplex, error: ApiError): void {
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`, () => socket.destroy());
 }
 
-function parserErrorToApiError(code: string | undefined): ApiError {
+function parserErrorToApiError(code: string | undefined, headBytesMax: number): ApiError {
   switch (code) {
     case 'HPE_HEADER_OVERFLOW':
       return apiError(
         'head_too_large',
-        `the request line and headers have more than ${REQUEST_HEAD_BYTES_MAX} bytes in total, or there are more than ${REQUEST_HEADERS_MAX} headers`,
+        `the request line and headers have more than ${headBytesMax} bytes in total, or there are more than ${REQUEST_HEADERS_MAX} headers`,
       );
     case TIMEOUT_CODE:
       return apiError('request_timeout', 'the request was not fully received before the timeout');

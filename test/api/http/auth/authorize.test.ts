@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Caller } from '../../../../src/api/http/auth/authenticate.ts';
 import { authorizeNamespace } from '../../../../src/api/http/auth/authorize.ts';
+import type { Caller } from '../../../../src/api/http/auth/caller.ts';
 
 test('a token that is scoped to a namespace cannot query another one', () => {
   const caller = { namespace: 'shop' } as Caller;

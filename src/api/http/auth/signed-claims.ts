@@ -1,0 +1,76 @@
+import { errors, type JWTPayload, type JWTVerifyGetKey, jwtVerify } from 'jose';
+import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { PROVIDER_CLOCK_TOLERANCE_MS } from '../limits.ts';
+import type { ApiError } from '../responses/api-error.ts';
+import { EXPIRED_ID_TOKEN_ERROR, idTokenError, PROVIDER_UNREACHABLE_ERROR } from './id-token-errors.ts';
+import { ProviderKeys } from './provider-keys.ts';
+import type { SingleSignOn } from './single-sign-on.ts';
+
+/**
+ * Verifies the signature, issuer, audience and times of an ID token (OpenID Connect Core §3.1.3.7). This file loads
+ * jose, so it must be imported dynamically.
+ */
+
+export type ClaimsVerifier = (token: string) => Promise<Result<JWTPayload, ApiError>>;
+
+/**
+ * Only asymmetric algorithms, because the keys are public. jose rejects any other before it requests a key (jose 6.2,
+ * lib/jws_verify.js).
+ */
+const ALGORITHMS = [
+  'RS256',
+  'RS384',
+  'RS512',
+  'PS256',
+  'PS384',
+  'PS512',
+  'ES256',
+  'ES384',
+  'ES512',
+  'EdDSA',
+  'Ed25519',
+];
+
+/** Carries an outage through jose, whose key lookup can fail only by throwing. */
+class ProviderUnreachable extends Error {}
+
+export function createClaimsVerifier(options: SingleSignOn): ClaimsVerifier {
+  const { issuer, audiences, clock } = options;
+  const providerKeys = new ProviderKeys(options);
+
+  const findKey: JWTVerifyGetKey = async (header, token) => {
+    try {
+      return await requireKeys(await providerKeys.read())(header, token);
+    } catch (error) {
+      if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
+      return requireKeys(await providerKeys.refresh())(header, token);
+    }
+  };
+
+  return async (token) => {
+    try {
+      // jose accepts a token without `exp`, and one with further audiences (jose 6.2, lib/jwt_claims_set.js).
+      const { payload } = await jwtVerify(token, findKey, {
+        algorithms: ALGORITHMS,
+        issuer,
+        audience: [...audiences],
+        requiredClaims: ['exp'],
+        currentDate: new Date(clock.nowMs()),
+        clockTolerance: PROVIDER_CLOCK_TOLERANCE_MS / 1_000,
+      });
+      return ok(payload);
+    } catch (error) {
+      return refused(toApiError(error as Error));
+    }
+  };
+}
+
+function requireKeys(keys: JWTVerifyGetKey | null): JWTVerifyGetKey {
+  if (keys === null) throw new ProviderUnreachable();
+  return keys;
+}
+
+function toApiError(error: Error): ApiError {
+  if (error instanceof ProviderUnreachable) return PROVIDER_UNREACHABLE_ERROR;
+  return error instanceof errors.JWTExpired ? EXPIRED_ID_TOKEN_ERROR : idTokenError(error.message);
+}

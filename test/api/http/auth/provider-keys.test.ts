@@ -1,0 +1,120 @@
+import assert from 'node:assert/strict';
+import type { ServerResponse } from 'node:http';
+import { test } from 'node:test';
+import {
+  ID_TOKEN_RECHECK_MS,
+  PROVIDER_KEYS_REFRESH_MS,
+  PROVIDER_KEYS_RETENTION_MS,
+  PROVIDER_RESPONSE_BYTES_MAX,
+  PROVIDER_RETRY_MS,
+  PROVIDER_TIMEOUT_MS,
+} from '../../../../src/api/http/limits.ts';
+import { until } from '../../../harness/wait.ts';
+import { MOCK_KEYS_PATH } from '../../../support/mock-identity-provider.ts';
+import { ADMIN, API_TOKEN, startSignOnServer } from './sign-on-server.ts';
+
+const UNREACHABLE = 'identity_provider_unreachable';
+const failWith503 = (response: ServerResponse): void => void response.writeHead(503).end();
+
+test('a new key is read at its first use, and a cached token does not outlive its withdrawn key', async (t) => {
+  const { provider, clock, check } = await startSignOnServer(t);
+  const old = provider.issue(ADMIN);
+  assert.equal(await check(old), 'accepted');
+  provider.rotateKey();
+  clock.pass(PROVIDER_RETRY_MS);
+  assert.equal(await check(provider.issue(ADMIN)), 'accepted');
+  clock.pass(ID_TOKEN_RECHECK_MS);
+  assert.equal(await check(old), 'id_token_refused');
+});
+
+test('an idle node refreshes its keys before it accepts a token', async (t) => {
+  const { provider, clock, check } = await startSignOnServer(t);
+  const old = provider.issue(ADMIN);
+  assert.equal(await check(old), 'accepted');
+  provider.rotateKey();
+  clock.pass(PROVIDER_KEYS_REFRESH_MS + 1);
+  assert.equal(await check(old), 'id_token_refused');
+});
+
+test('while the provider is down, API tokens work, and many logins cause one request and one log line', async (t) => {
+  const { provider, clock, check, outages } = await startSignOnServer(t);
+  provider.respondWith(failWith503);
+  const signIn = () => check(provider.issue(ADMIN));
+  for (let round = 1; round <= 2; round += 1) {
+    assert.deepEqual(
+      [await Promise.all([signIn(), signIn()]), await signIn()],
+      [[UNREACHABLE, UNREACHABLE], UNREACHABLE],
+    );
+    assert.equal(provider.requests.length, round);
+    clock.pass(PROVIDER_RETRY_MS);
+  }
+  assert.equal(await check(API_TOKEN), 'accepted');
+  assert.deepEqual(outages, [`${provider.issuer}/.well-known/openid-configuration: the status is 503`]);
+  provider.respondWith(null);
+  assert.equal(await signIn(), 'accepted');
+});
+
+test('keys are retained for a day, and no login waits for a provider that is known to be down', async (t) => {
+  const { provider, clock, check } = await startSignOnServer(t);
+  const signIn = () => check(provider.issue(ADMIN));
+  assert.equal(await signIn(), 'accepted');
+  provider.respondWith(failWith503);
+  clock.pass(PROVIDER_KEYS_REFRESH_MS + 1);
+  assert.equal(await signIn(), 'accepted');
+  provider.respondWith(() => {});
+  clock.pass(PROVIDER_KEYS_RETENTION_MS - PROVIDER_KEYS_REFRESH_MS - 1);
+  assert.equal(await signIn(), 'accepted');
+  provider.respondWith(failWith503);
+  clock.pass(PROVIDER_TIMEOUT_MS);
+  assert.equal(await signIn(), UNREACHABLE);
+});
+
+test('an unknown key is an outage while the provider is down', async (t) => {
+  const { provider, clock, check } = await startSignOnServer(t);
+  assert.equal(await check(provider.issue(ADMIN)), 'accepted');
+  provider.rotateKey();
+  provider.respondWith(failWith503);
+  clock.pass(PROVIDER_RETRY_MS);
+  assert.equal(await check(provider.issue(ADMIN)), UNREACHABLE);
+});
+
+test('a response that never ends times out', async (t) => {
+  const { provider, clock, check, outages } = await startSignOnServer(t);
+  provider.respondWith((response) => void response.write('{'));
+  const outcome = check(provider.issue(ADMIN));
+  await until(
+    () => provider.requests.length === 1,
+    () => 'the provider got no request',
+  );
+  clock.pass(PROVIDER_TIMEOUT_MS);
+  assert.equal(await outcome, UNREACHABLE);
+  assert.match(outages.join(), /no complete response within 5000 ms$/);
+});
+
+test('the log names what is wrong with a response of the provider', async (t) => {
+  const { provider, clock, check, outages } = await startSignOnServer(t);
+  const { issuer } = provider;
+  const insecure = issuer.replace('127.0.0.1', 'localhost');
+  const cases: readonly (readonly [(response: ServerResponse) => unknown, RegExp])[] = [
+    [(response) => response.write(' '.repeat(PROVIDER_RESPONSE_BYTES_MAX + 1)), /more than 1048576 bytes$/],
+    [(response) => response.writeHead(302, { location: issuer }).end(), /the status is 302$/],
+    [(response) => response.end('<html>'), /not a JSON object$/],
+    [(response) => response.end(JSON.stringify({ issuer: `${issuer}/` })), /\/", which differs from oidc_issuer$/],
+    [(response) => response.end('null'), /not a JSON object$/],
+    [(response) => response.end(JSON.stringify({ issuer, jwks_uri: insecure })), /jwks_uri is not an https URL$/],
+    [(response) => response.end(JSON.stringify({ issuer, jwks_uri: issuer })), /not a JSON Web Key Set$/],
+    [(response) => response.destroy(), /socket hang up|ECONNRESET/],
+  ];
+  for (const [respond, reason] of cases) {
+    provider.respondWith(respond);
+    assert.equal(await check(provider.issue(ADMIN)), UNREACHABLE);
+    assert.match(outages.at(-1) ?? '', reason);
+    clock.pass(PROVIDER_RETRY_MS);
+  }
+});
+
+test('oidc_keys_url replaces discovery', async (t) => {
+  const { provider, check } = await startSignOnServer(t, (issuer) => ({ keysUrl: issuer + MOCK_KEYS_PATH }));
+  assert.equal(await check(provider.issue(ADMIN)), 'accepted');
+  assert.deepEqual(provider.requests, [MOCK_KEYS_PATH]);
+});

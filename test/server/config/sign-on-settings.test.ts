@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { resolveEmbeddedSettings } from '../../../src/embedded/node-settings.ts';
+import { configurationErrors, loadValidConfiguration } from './configuration-harness.ts';
+
+const COMPLETE: Readonly<Record<string, string>> = {
+  XCRON_OIDC_ISSUER: 'https://login.example.com/realms/main',
+  XCRON_OIDC_AUDIENCE: 'xcron',
+  XCRON_OIDC_GRANTS: 'Platform Team=admin, cn=a:b=editor:billing',
+  XCRON_API_TOKEN: 'secret',
+};
+const errorsWith = (changes: Record<string, string>): string =>
+  configurationErrors({ environment: { ...COMPLETE, ...changes } }).join();
+
+test('half a configuration of single sign-on is refused, and the message names the missing setting', () => {
+  assert.equal(loadValidConfiguration({ environment: COMPLETE }).values.oidcGrants.length, 2);
+  for (const name of Object.keys(COMPLETE))
+    assert.match(errorsWith({ [name]: '' }), new RegExp(`also needs ${name.slice('XCRON_'.length).toLowerCase()}$`));
+  for (const name of ['XCRON_OIDC_HEADER', 'XCRON_OIDC_NAME_CLAIM', 'XCRON_OIDC_GROUPS_CLAIM']) {
+    const errors = configurationErrors({ environment: { [name]: 'roles', XCRON_API_TOKEN: 'secret' } });
+    assert.match(errors.join(), /also needs oidc_issuer, oidc_audience, oidc_grants$/);
+  }
+});
+
+test('an embedded node refuses half a configuration too', () => {
+  const settings = { oidc_issuer: 'https://login.example.com', oidc_audience: 'xcron', oidc_grants: ['a=admin'] };
+  assert.throws(() => resolveEmbeddedSettings({ settings }), /also needs api_token/);
+});
+
+test('an unsafe or mistaken setting of single sign-on is refused', () => {
+  const issuers = [
+    'http://a.example',
+    'http://localhost@a.example',
+    'https://a.example/.well-known/openid-configuration',
+  ];
+  for (const issuer of issuers) assert.match(errorsWith({ XCRON_OIDC_ISSUER: issuer }), /oidc_issuer/);
+  assert.match(errorsWith({ XCRON_OIDC_KEYS_URL: 'http://a.example/keys' }), /oidc_keys_url/);
+  assert.match(errorsWith({ XCRON_OIDC_HEADER: 'x-assertion:' }), /oidc_header/);
+  for (const grant of ['a', 'a=root', 'a=receiver', 'a=admin:shop', 'a=editor:', 'a=editor:a/b', 'a =admin', '=admin'])
+    assert.match(errorsWith({ XCRON_OIDC_GRANTS: grant }), /oidc_grants/, grant);
+});
