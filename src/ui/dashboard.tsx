@@ -4,6 +4,7 @@ import { parseWorkerTarget } from '../tasks/callbacks/receiver.ts';
 import { ClusterPage } from './cluster/cluster-page.tsx';
 import { ClusterStatusMonitor, ClusterStatusProvider } from './cluster/cluster-status-provider.tsx';
 import { PageLayout } from './components/layout.tsx';
+import { LinkedTask } from './components/linked-task.tsx';
 import { useSelectedNamespace } from './components/namespace.tsx';
 import { RequireEditor, RoleProvider } from './components/permission.tsx';
 import { handleUrlChange, restoreScrollPosition, trackScrollPositions } from './components/scroll-position.ts';
@@ -13,7 +14,7 @@ import { useTitle } from './components/title.ts';
 import { OverviewPage } from './overview/overview-page.tsx';
 import { createPageContext, type PageContext } from './page.ts';
 import { LazyResourcePage } from './resources/lazy-resource-page.tsx';
-import { parseRoute, type Route } from './route.ts';
+import { findTaskId, parseRoute, type Route } from './route.ts';
 import { RunPage } from './runs/run-page.tsx';
 import { RunsPage } from './runs/runs-page.tsx';
 import { GlobalSearch } from './search/search.tsx';
@@ -88,7 +89,9 @@ function Dashboard({ page }: { readonly page: PageContext }) {
       <ClusterStatusProvider>
         <PageLayout page={page} section={isWorkerPage ? 'workers' : SECTION_BY_PAGE[route.page]}>
           <ClusterStatusMonitor page={page} />
-          <Content key={namespace} page={page} route={route} />
+          <LinkedTask client={page.client} taskId={findTaskId(route)}>
+            <Content key={namespace} page={page} route={route} />
+          </LinkedTask>
           <GlobalSearch page={page} />
         </PageLayout>
       </ClusterStatusProvider>

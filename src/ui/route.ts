@@ -99,6 +99,12 @@ const FROM_BY_SINCE: ReadonlyMap<string, string> = new Map([
 export const TASK_ID_PATTERN = /^[1-9][0-9]{0,18}$/;
 export const RUN_NUMBER_PATTERN = /^[1-9][0-9]{0,14}$/;
 
+/** Returns the task that a route shows, edits or copies, or null if it has none. */
+export function findTaskId(route: Route): string | null {
+  if (route.page === 'new') return route.like;
+  return 'taskId' in route ? route.taskId : null;
+}
+
 export const runUrl = (taskId: string, run: number): string => `#/tasks/${taskId}/runs/${run}`;
 
 export const targetUrl = (name: string): string => `#/targets/${encodeURIComponent(name)}`;

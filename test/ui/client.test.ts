@@ -142,6 +142,12 @@ describe('the dashboard API client', () => {
   });
 });
 
+test('a rejected ID token asks for a new login, with the reason of the node', () => {
+  const problem = problemFromResponse(401, { code: 'id_token_refused', detail: 'it expired 3 s ago' }, false);
+  assert.equal(problem.kind, 'proxy_login');
+  assert.match(problem.detail, /^Reload this page to sign in again.*it expired 3 s ago/);
+});
+
 test("a login proxy's redirect, which has status 0, asks for a new login", () => {
   assert.equal(problemFromResponse(0, null, true).kind, 'proxy_login');
 });

@@ -1,7 +1,9 @@
 import type { ComponentChildren } from 'preact';
 import type { FetchState } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from './alert.tsx';
+import { useUser } from './permission.tsx';
 import { Skeleton } from './placeholders.tsx';
+import { isPerson } from './teams.ts';
 
 interface FetchedProps<T> {
   readonly state: Pick<FetchState<T>, 'value' | 'problem'>;
@@ -14,9 +16,10 @@ interface FetchedProps<T> {
 
 /** Shows a request as loading, failed, empty or loaded. If a refresh fails, the last response stays below the error. */
 export function Fetched<T>({ state: { value, problem }, lines = 6, empty, children }: FetchedProps<T>) {
+  const credential = isPerson(useUser()) ? 'role' : 'token';
   if (problem?.code === 'forbidden')
     return (
-      <Alert kind="quiet" title="This page is not available with your token">
+      <Alert kind="quiet" title={`This page is not available with your ${credential}`}>
         {problem.detail}
       </Alert>
     );

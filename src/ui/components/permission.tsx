@@ -1,15 +1,24 @@
 import { type ComponentChildren, createContext } from 'preact';
 import { useContext, useLayoutEffect, useState } from 'preact/hooks';
 import { hasRole, type Role } from '../../tasks/access/grant.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import type { PageContext } from '../page.ts';
 import { Alert } from './alert.tsx';
+import { isPerson, useGrantedNamespace } from './teams.ts';
 
 /** The permissions of the user's token. Pages use them to hide actions; the node enforces them regardless. */
 type WhoAmI = ResponseOf<'whoAmI'>;
 
 const UserContext = createContext<WhoAmI | null>(null);
+
+/** The state of the login at a proxy. `no_role`: the person is signed in, but none of their groups has a role. */
+type Login = { readonly kind: 'valid' | 'expired' } | { readonly kind: 'no_role'; readonly problem: RequestProblem };
+
+const VALID_LOGIN: Login = { kind: 'valid' };
+const EXPIRED_LOGIN: Login = { kind: 'expired' };
+const LoginContext = createContext<Login>(VALID_LOGIN);
 const REFRESH_INTERVAL_MS = 60_000;
 
 interface RoleProviderProps {
@@ -30,10 +39,31 @@ export function RoleProvider({ page, children }: RoleProviderProps) {
 }
 
 function UserProvider({ page, children }: RoleProviderProps) {
-  const path = page.session.refusal() === null ? 'v1/whoami' : null;
-  const { value } = useFetch<WhoAmI>(page.client, path, {}, REFRESH_INTERVAL_MS);
-  return <UserContext.Provider value={path === null ? null : value}>{children}</UserContext.Provider>;
+  const { client, session } = page;
+  const path = session.refusal() === null ? 'v1/whoami' : null;
+  const { value, problem, reload } = useFetch<WhoAmI>(client, path, {}, REFRESH_INTERVAL_MS);
+  const user = path === null ? null : value;
+  const [isExpired, setExpired] = useState(false);
+  useLayoutEffect(
+    () =>
+      client.subscribe((latest) => {
+        if (latest === null || latest.kind === 'proxy_login') setExpired(latest !== null);
+        // Unlike the role of a token, a person's roles can change whenever the proxy renews the ID token.
+        else if (latest.code === 'forbidden' && isPerson(user)) reload();
+      }),
+    [client, user],
+  );
+  const hasNoRole = problem?.code === 'forbidden' && session.token() === null;
+  useGrantedNamespace(user, hasNoRole);
+  const loginWithRole = isExpired ? EXPIRED_LOGIN : VALID_LOGIN;
+  return (
+    <LoginContext.Provider value={hasNoRole ? { kind: 'no_role', problem } : loginWithRole}>
+      <UserContext.Provider value={user}>{children}</UserContext.Provider>
+    </LoginContext.Provider>
+  );
 }
+
+export const useLogin = (): Login => useContext(LoginContext);
 
 /** Returns the signed-in user, or null until the node has responded. */
 export const useUser = (): WhoAmI | null => useContext(UserContext);
@@ -61,6 +91,12 @@ export function NewTaskLink({ children }: { readonly children: string }) {
 export function RequireEditor({ children }: { readonly children: ComponentChildren }) {
   const user = useContext(UserContext);
   if (user === null || hasRole(user.role, 'editor')) return <>{children}</>;
+  if (isPerson(user))
+    return (
+      <Alert kind="warn" title="Your role is not allowed to change tasks">
+        Select a namespace in which you are an editor, or ask a cluster admin for that role.
+      </Alert>
+    );
   return (
     <Alert kind="warn" title="Your token is not allowed to change tasks">
       Ask a cluster admin for a token with the editor role.

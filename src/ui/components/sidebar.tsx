@@ -24,7 +24,7 @@ import { openSearch } from '../search/open-search.ts';
 import { Button } from './button.tsx';
 import { KeyboardHelp } from './keyboard-help.tsx';
 import { NamespaceSwitcher } from './namespace.tsx';
-import { useUser } from './permission.tsx';
+import { useLogin, useUser } from './permission.tsx';
 import { savePreference } from './preferences.ts';
 import { formatDisplayZoneName, setDisplayZone, useDisplayZone } from './time-zone.ts';
 
@@ -94,6 +94,12 @@ export function Sidebar({ page, section }: { readonly page: PageContext; readonl
 
 function SignedInUser({ page: { session } }: { readonly page: PageContext }) {
   const user = useUser();
+  if (useLogin().kind === 'expired' && !session.isSignedIn())
+    return (
+      <div class="sidebar-user">
+        <Button onClick={() => location.reload()}>Sign in again</Button>
+      </div>
+    );
   if (user === null && !session.isSignedIn()) return null;
   return (
     <div class="sidebar-user">
@@ -101,7 +107,7 @@ function SignedInUser({ page: { session } }: { readonly page: PageContext }) {
       {user === null ? null : (
         <p>
           <span class="unseen">Signed in as </span>
-          <bdi class="strong">{user.name}</bdi>{' '}
+          <bdi class="strong">{user.name.replace(/^user:/, '')}</bdi>{' '}
           <span class="quiet small">{user.namespace === null ? user.role : `${user.role} in ${user.namespace}`}</span>
         </p>
       )}
