@@ -50,6 +50,14 @@ export const NGINX: SystemTool = {
   neededFor: 'workers behind a load balancer',
 };
 
+/** Downloads Keycloak. Its Debian package also brings the Java runtime that Keycloak needs. */
+export const MAVEN: SystemTool = {
+  command: 'mvn',
+  debianPackage: 'maven',
+  installHint: 'install it ("brew install maven")',
+  neededFor: 'a real identity provider',
+};
+
 export const OPENSSL: SystemTool = {
   command: 'openssl',
   debianPackage: 'openssl',

@@ -5,6 +5,7 @@ import {
   AIOSMTPD,
   ALERTMANAGER,
   GO,
+  MAVEN,
   NATS_SERVER,
   NGINX,
   OPENSSL,
@@ -74,6 +75,7 @@ const RELEASE_CHECKS = [
   ...['three-machines', 'name-servers', 'systemd', 'kubernetes', 'monitoring', 'small-disk', 'mail', 'node-versions'],
   ...['runbook', 'recipes', 'containers', 'helm', 'image', 'backups', 'vendure', 'wagtail', 'endpoints', 'nats-api'],
   'generated-clients',
+  'sign-on',
 ];
 
 /** Within a lane, checks start in this order. The longest come first, so that the lanes end together. */
@@ -107,6 +109,7 @@ export function listChecks({ seed, failedBefore }: CheckOptions): readonly Check
     { name: 'released', lane: 'waits', command: checkTests('released') },
     { name: 'workers', lane: 'waits', command: checkTests('workers'), needs: [GO, NGINX, OPENSSL] },
     { name: 'login-proxy', lane: 'waits', command: checkTests('login-proxy'), needs: [NGINX] },
+    { name: 'sign-on', lane: 'waits', command: checkTests('sign-on'), needs: [MAVEN, OPENSSL], lock: CONDA_CACHE },
     {
       name: 'pages',
       lane: 'waits',
