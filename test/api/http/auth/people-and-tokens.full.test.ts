@@ -37,7 +37,8 @@ async function sendEveryRoute(node: SignOnNode, token: string): Promise<readonly
 
 for (const [group, grant] of Object.entries(GRANTS_BY_GROUP))
   test(`on every route, a member of ${group} gets what a token with the same grant gets`, async (t) => {
-    const [ofPerson, ofToken] = [await startSignOnNode(t), await startSignOnNode(t)];
+    const ofPerson = await startSignOnNode(t);
+    const ofToken = await startSignOnNode(t);
     const token = await ofToken.createToken('same', grant);
     await ofPerson.createToken('same', grant);
     const expected = await sendEveryRoute(ofToken, token);
