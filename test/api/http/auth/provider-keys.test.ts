@@ -36,6 +36,19 @@ test('an idle node refreshes its keys before it accepts a token', async (t) => {
   assert.equal(await check(old), 'id_token_refused');
 });
 
+test('an idle node also refreshes its keys first if its last attempt failed long ago', async (t) => {
+  const { provider, clock, check } = await startSignOnServer(t);
+  const old = provider.issue(ADMIN);
+  assert.equal(await check(old), 'accepted');
+  provider.respondWith(failWith503);
+  clock.pass(PROVIDER_KEYS_REFRESH_MS + 1);
+  assert.equal(await check(old), 'accepted');
+  provider.respondWith(null);
+  provider.rotateKey();
+  clock.pass(PROVIDER_KEYS_REFRESH_MS + 1);
+  assert.equal(await check(old), 'id_token_refused');
+});
+
 test('while the provider is down, API tokens work, and many logins cause one request and one log line', async (t) => {
   const { provider, clock, check, outages } = await startSignOnServer(t);
   provider.respondWith(failWith503);
@@ -61,8 +74,10 @@ test('keys are retained for a day, and no login waits for a provider that is kno
   provider.respondWith(failWith503);
   clock.pass(PROVIDER_KEYS_REFRESH_MS + 1);
   assert.equal(await signIn(), 'accepted');
+  clock.pass(PROVIDER_KEYS_RETENTION_MS - PROVIDER_KEYS_REFRESH_MS - 1 - PROVIDER_RETRY_MS);
+  assert.equal(await signIn(), 'accepted');
   provider.respondWith(() => {});
-  clock.pass(PROVIDER_KEYS_RETENTION_MS - PROVIDER_KEYS_REFRESH_MS - 1);
+  clock.pass(PROVIDER_RETRY_MS);
   assert.equal(await signIn(), 'accepted');
   provider.respondWith(failWith503);
   clock.pass(PROVIDER_TIMEOUT_MS);
