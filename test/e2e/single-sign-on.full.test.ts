@@ -27,7 +27,7 @@ const environment = {
 
 for (const entry of ['src/cli/main.ts', 'dist/bundle/main.js'])
   for (const hasSignOn of [false, true])
-    test(`${entry} ${hasSignOn ? 'loads jose for a login' : 'does not load jose without single sign-on'}`, async (t) => {
+    test(`${entry} ${hasSignOn ? 'loads jose before the first login' : 'does not load jose without single sign-on'}`, async (t) => {
       const provider = await startMockIdentityProvider();
       t.after(() => provider.close());
       const directory = mkdtempSync(join(tmpdir(), 'xcron-sign-on-'));
@@ -38,6 +38,7 @@ for (const entry of ['src/cli/main.ts', 'dist/bundle/main.js'])
         await node.kill('SIGKILL');
         removeOwn(directory);
       });
+      if (hasSignOn) await until(() => node.output().includes('loaded jose'), node.output);
       const headers = { authorization: `Bearer ${provider.issue({ groups: ['a'] })}` };
       const { status } = await fetch(`${node.url}/v1/whoami`, { headers });
       assert.equal(status, hasSignOn ? 200 : 401);

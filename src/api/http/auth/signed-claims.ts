@@ -11,7 +11,7 @@ import type { SingleSignOn } from './single-sign-on.ts';
  * jose, so it must be imported dynamically.
  */
 
-export type ClaimsVerifier = (token: string) => Promise<Result<JWTPayload, ApiError>>;
+type ClaimsVerifier = (token: string) => Promise<Result<JWTPayload, ApiError>>;
 
 /**
  * Only asymmetric algorithms, because the keys are public. jose rejects any other before it requests a key (jose 6.2,
