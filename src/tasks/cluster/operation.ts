@@ -140,7 +140,7 @@ export interface OperationRecord {
   readonly requestId: CommandId;
   readonly operation: ClusterOperation;
   readonly by: string;
-  /** The namespace of the caller's token, if it has one. Since entry version 10. */
+  /** The namespace of the caller's token, or of the calendar that a person changes. Since entry version 10. */
   readonly tenant?: string;
   /** Log time of the request. */
   readonly atMs: number;

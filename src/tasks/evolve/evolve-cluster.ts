@@ -1,9 +1,17 @@
 import { invariant } from '../../lib/base/invariant.ts';
+import { PERSON_PREFIX } from '../access/group-grants.ts';
 import type { OperationRecord } from '../cluster/operation.ts';
 import type { CommandId } from '../decide/command.ts';
 import type { StateMeta } from '../entities.ts';
-import { AUDIT_LOG_RECORDS_MAX, FORMER_TENANT_AUDIT_RECORDS_MAX, TENANT_AUDIT_RECORDS_MAX } from '../limits.ts';
+import {
+  AUDIT_LOG_RECORDS_MAX,
+  FORMER_TENANT_AUDIT_RECORDS_MAX,
+  PEOPLE_AUDIT_RECORDS_MAX,
+  TENANT_AUDIT_RECORDS_MAX,
+} from '../limits.ts';
+import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import type { OperationEnded, OperationRequested } from './event.ts';
+import type { EventContext } from './handler.ts';
 
 /** State transitions of the cluster's audit log. */
 
@@ -20,31 +28,43 @@ export function findOpenOperation(meta: StateMeta, requestId: CommandId): Operat
 export function recordOperationRequest(
   meta: StateMeta,
   { requestId, operation, tenant }: OperationRequested,
-  by: string,
-  atMs: number,
+  { by, atMs, version }: EventContext,
 ): StateMeta {
   const record = { requestId, operation, by, atMs, ...(tenant === undefined ? {} : { tenant }) };
-  return { ...meta, operations: trimAuditLog([...(meta.operations ?? []), record], meta) };
+  return { ...meta, operations: trimAuditLog([...(meta.operations ?? []), record], meta, version) };
 }
 
 /**
  * Limits the size of the audit log. Each tenant's records evict only its own. The number of tokens limits the number of
- * tenants, so the namespaces that no longer have a token share one limit. Before entry version 10, no record has a
- * tenant.
+ * tenants, so the namespaces that no longer have a token share one limit. Nothing limits the namespaces of people, so
+ * their records also have a limit in total. Before entry version 10, no record has a tenant.
  */
-function trimAuditLog(records: readonly OperationRecord[], { tokens = {} }: StateMeta): readonly OperationRecord[] {
+function trimAuditLog(
+  records: readonly OperationRecord[],
+  { tokens = {} }: StateMeta,
+  version: number,
+): readonly OperationRecord[] {
   const current = new Set(Object.values(tokens).map(({ namespace }) => namespace));
-  const ofTenants = records.filter(({ tenant }) => tenant !== undefined);
-  const ofCurrent = Map.groupBy(
-    ofTenants.filter(({ tenant }) => current.has(tenant)),
-    ({ tenant }) => tenant,
-  );
+  const findPart = ({ tenant, by }: OperationRecord): 'cluster' | 'people' | 'tenants' | 'formerTenants' => {
+    if (tenant === undefined) return 'cluster';
+    if (version >= FEATURE_LEVELS.teamAudit && by.startsWith(PERSON_PREFIX)) return 'people';
+    return current.has(tenant) ? 'tenants' : 'formerTenants';
+  };
+  const { cluster = [], people = [], tenants = [], formerTenants = [] } = Object.groupBy(records, findPart);
   const retained = new Set([
-    ...records.filter(({ tenant }) => tenant === undefined).slice(-AUDIT_LOG_RECORDS_MAX),
-    ...[...ofCurrent.values()].flatMap((group) => group.slice(-TENANT_AUDIT_RECORDS_MAX)),
-    ...ofTenants.filter(({ tenant }) => !current.has(tenant)).slice(-FORMER_TENANT_AUDIT_RECORDS_MAX),
+    ...cluster.slice(-AUDIT_LOG_RECORDS_MAX),
+    ...limitEachTenant(people).slice(-PEOPLE_AUDIT_RECORDS_MAX),
+    ...limitEachTenant(tenants),
+    ...formerTenants.slice(-FORMER_TENANT_AUDIT_RECORDS_MAX),
   ]);
   return records.filter((record) => retained.has(record));
+}
+
+/** Returns the latest records of each tenant, in their original order. */
+function limitEachTenant(records: readonly OperationRecord[]): readonly OperationRecord[] {
+  const groups = [...Map.groupBy(records, ({ tenant }) => tenant).values()];
+  const latest = new Set(groups.flatMap((group) => group.slice(-TENANT_AUDIT_RECORDS_MAX)));
+  return records.filter((record) => latest.has(record));
 }
 
 export function recordOperationEnd(meta: StateMeta, { requestId, end }: OperationEnded, atMs: number): StateMeta {

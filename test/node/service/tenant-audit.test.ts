@@ -6,8 +6,10 @@ import { recordOperationRequest } from '../../../src/tasks/evolve/evolve-cluster
 import {
   AUDIT_LOG_RECORDS_MAX,
   FORMER_TENANT_AUDIT_RECORDS_MAX,
+  PEOPLE_AUDIT_RECORDS_MAX,
   TENANT_AUDIT_RECORDS_MAX,
 } from '../../../src/tasks/limits.ts';
+import { ENTRY_VERSION, FEATURE_LEVELS } from '../../../src/tasks/log/entry-version.ts';
 import { startMemoryCluster } from '../../harness/memory-cluster.ts';
 import { createManualClock } from '../../sim/year/manual-clock.ts';
 import { startSignOnNode } from '../../support/sign-on-node.ts';
@@ -30,29 +32,42 @@ test("a tenant's operations evict only its own from the audit log", async (t) =>
   assert.deepEqual(await readCallers(await createToken('tagged', { tags: ['reports'] })), []);
 });
 
-test("a person's calendar changes evict no record of the cluster", async (t) => {
+test("a person's calendar changes evict no record of the cluster or of another team", async (t) => {
   const { call, createToken, signIn } = await startSignOnNode(t);
   await createToken('ops', { role: 'operator' });
+  await call(signIn('search'), 'PUT', '/v1/namespaces/search/calendars/days', ['2027-05-01']);
   const person = signIn('billing');
   for (let count = 0; count <= AUDIT_LOG_RECORDS_MAX; count += 1)
     await call(person, 'PUT', '/v1/namespaces/billing/calendars/days', [`2027-06-0${1 + (count % 2)}`]);
   const { items } = await call<{ items: { by: string }[] }>(ROOT_TOKEN, 'GET', '/v1/cluster/audit');
   assert.deepEqual([items[0]?.by, items.at(-1)?.by], ['user:ada@example.com', 'token']);
+  const ofSearch = await call<{ items: unknown[] }>(signIn('search'), 'GET', '/v1/cluster/audit');
+  assert.equal(ofSearch.items.length, 1);
 });
 
-test('namespaces without a token share a limited part of the audit log', () => {
+/** Records a calendar change in each of the namespaces, and returns the tenants of the retained records. */
+function listRetainedTenants(tenants: readonly string[], by: string, version = ENTRY_VERSION): readonly unknown[] {
   let meta = EMPTY_META;
-  for (let count = 0; count <= FORMER_TENANT_AUDIT_RECORDS_MAX; count += 1) {
-    const operation = { type: 'remove-calendar', name: `n${count}/days` } as const;
-    const event = {
-      type: 'OperationRequested',
-      requestId: `${count}` as CommandId,
-      operation,
-      tenant: `n${count}`,
-    } as const;
-    meta = recordOperationRequest(meta, event, 'token:gone', count);
+  for (const [atMs, tenant] of tenants.entries()) {
+    const operation = { type: 'remove-calendar', name: `${tenant}/days` } as const;
+    const event = { type: 'OperationRequested', requestId: `${atMs}` as CommandId, operation, tenant } as const;
+    meta = recordOperationRequest(meta, event, { by, atMs, version });
   }
-  assert.deepEqual([meta.operations?.length, meta.operations?.[0]?.tenant], [FORMER_TENANT_AUDIT_RECORDS_MAX, 'n1']);
+  return (meta.operations ?? []).map(({ tenant }) => tenant);
+}
+
+for (const [owners, by, limit] of [
+  ['namespaces without a token', 'token:gone', FORMER_TENANT_AUDIT_RECORDS_MAX],
+  ['the people of all namespaces', 'user:ada', PEOPLE_AUDIT_RECORDS_MAX],
+] as const)
+  test(`${owners} share a limited part of the audit log`, () => {
+    const tenants = Array.from({ length: limit + 1 }, (_, count) => `n${count}`);
+    assert.deepEqual(listRetainedTenants(tenants, by), tenants.slice(1));
+  });
+
+test('an entry of an older version trims the records of people as an older member does', () => {
+  const flood = Array<string>(FORMER_TENANT_AUDIT_RECORDS_MAX).fill('billing');
+  assert.deepEqual(listRetainedTenants(['search', ...flood], 'user:ada', FEATURE_LEVELS.teamAudit - 1), flood);
 });
 
 for (const [level, tenant] of [

@@ -34,9 +34,9 @@ export const clusterHandlers = {
     }),
   ),
   ReportKeyChosen: onMeta((meta, { reportKey }) => ({ ...meta, reportKey: meta.reportKey ?? reportKey })),
-  OperationRequested(state, event, { by, atMs }) {
-    state.putMeta(recordOperationRequest(state.meta(), event, by, atMs));
-    state.putKey(toResultRecord(event.requestId, NO_TASK, atMs));
+  OperationRequested(state, event, context) {
+    state.putMeta(recordOperationRequest(state.meta(), event, context));
+    state.putKey(toResultRecord(event.requestId, NO_TASK, context.atMs));
   },
   OperationEnded: onMeta((meta, event, { atMs }) => recordOperationEnd(meta, event, atMs)),
 } satisfies Partial<Handlers>;
