@@ -49,10 +49,8 @@ export function addFailedRun(
   return run > known.lastRun ? { ...known, ...last, count: known.count + 1 } : known;
 }
 
-export function resetFailedRuns(state: EntityStore, succeeded: Execution): void {
-  const task = requireTask(state, succeeded.taskId);
-  if (task.failedRuns !== undefined && isCountedRun(succeeded)) state.putTask(withoutFailedRuns(task));
-}
+export const resetFailedRuns = (task: Task, succeeded: Execution): Task =>
+  isCountedRun(succeeded) ? withoutFailedRuns(task) : task;
 
 /** A new schedule has no due times in the past, and a task that had ended has missed none. */
 export function updateFailedRuns(updated: Task, before: Task, atMs: number): Task {

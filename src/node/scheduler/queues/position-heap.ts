@@ -55,8 +55,9 @@ export class PositionHeap {
     let index = from;
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      if (this.#store.compare(this.#at(parent), entry) <= 0) break;
-      this.#put(this.#at(parent), index);
+      const above = this.#at(parent);
+      if (this.#store.compare(above, entry) <= 0) break;
+      this.#put(above, index);
       index = parent;
     }
     this.#put(entry, index);
@@ -67,8 +68,9 @@ export class PositionHeap {
     let index = from;
     for (let child = 2 * index + 1; child < this.#size; child = 2 * index + 1) {
       if (child + 1 < this.#size && this.#store.compare(this.#at(child + 1), this.#at(child)) < 0) child += 1;
-      if (this.#store.compare(this.#at(child), entry) >= 0) break;
-      this.#put(this.#at(child), index);
+      const below = this.#at(child);
+      if (this.#store.compare(below, entry) >= 0) break;
+      this.#put(below, index);
       index = child;
     }
     return index;
