@@ -18,7 +18,13 @@ import { openBrowser, openPage } from './browser.ts';
 /** Tests the dashboard of a person. The check `sign-on` uses a real proxy and provider. */
 
 const API_TOKEN = 'correct-horse-battery-staple';
-const GRANTS = ['billing=editor:billing', 'search=editor:search', 'mail=viewer:mail', 'support=viewer'];
+const GRANTS = [
+  'billing=editor:billing',
+  'search=editor:search',
+  'mail=viewer:mail',
+  'support=viewer',
+  'platform=admin',
+];
 
 let browser: Browser;
 let provider: MockIdentityProvider;
@@ -153,6 +159,20 @@ for (const rejecter of ['proxy', 'node']) {
     await waitForText(page, 'live');
   });
 }
+
+test('an admin who has selected a namespace can create a task without one', async (t) => {
+  await createTask('legal', 'contracts');
+  const { page } = await openAs(t, ['platform'], '#/tasks');
+  await switcherOf(page).selectOption('legal');
+  await page.getByRole('link', { name: 'New task' }).first().click();
+  await page.getByLabel('URL', { exact: true }).fill(sink.url);
+  await page.getByLabel('Name', { exact: true }).fill('shared');
+  await page.getByLabel('Schedule').fill(NEVER_DUE);
+  await page.getByLabel('Namespace', { exact: true }).fill('');
+  const response = page.waitForResponse((one) => one.request().method() === 'POST' && one.url().endsWith('/v1/tasks'));
+  await page.getByRole('button', { name: 'Create the task' }).click();
+  assert.equal((await response).status(), 201);
+});
 
 test('an API token outranks the login, and switches namespaces without a restart', async (t) => {
   await createTask('sales', 'quotes');

@@ -134,6 +134,8 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   const tokenNamespace = useUser()?.namespace ?? null;
   const namespace = tokenNamespace ?? form.namespace;
   const tasks = scopePath(namespace, 'v1/tasks');
+  // A write names the form's namespace in its path, which need not be the selected one.
+  const writer = client.inNamespace('');
   const path = task === null ? tasks : `${tasks}/${task.id}`;
   const method = task === null ? 'POST' : 'PATCH';
   const change = (part: Partial<TaskForm>): void => {
@@ -167,7 +169,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
     saveDraft(formKey, { ...now, sent: sending });
     const headers: Record<string, string> =
       task === null ? { 'idempotency-key': sending.key } : { 'if-match': `"${task.id}-${now.version}"` };
-    const result = await client.send<Task>(method, path, { body: text, headers });
+    const result = await writer.send<Task>(method, path, { body: text, headers });
     if (result.ok) return finishSave(result.value.id, result.value.warnings);
     return task !== null && result.problem.code === 'version_mismatch' ? resolveConflict(task.id, now) : result.problem;
   };
@@ -233,7 +235,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
           <ScheduleField client={client} preview={preview} {...fields} />
           <CallbackFields client={client} {...fields} />
           <NameFields {...fields} hasNamespaceField={task === null && tokenNamespace === null} />
-          <AlertFields client={client} namespace={namespace} {...fields} />
+          <AlertFields client={writer} namespace={namespace} {...fields} />
           <PolicyFields preview={preview.latest} {...fields} />
           <MorePolicies {...fields} />
           {changes.length === 0 ? null : (
