@@ -1,7 +1,7 @@
 import { formatTime } from '../owners/alert-model.ts';
 import { PERIOD_MS, type SeenAttempt, type SeenTask, START_MS } from './threshold-world.ts';
 
-/** Judges the alerts of a task with `alert_after` by what its target has seen. It reads no state of the nodes. */
+/** Checks the alerts of a task with `alert_after` against what its target has seen. It reads no state of the nodes. */
 
 /** How long after the last due time of the threshold an alert may come: two checks, and a failover. */
 const ALERT_DELAY_MAX_MS = 80_000;

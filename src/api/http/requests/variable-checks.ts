@@ -65,7 +65,7 @@ function isOneTime({ schedule }: RequestedTiming, before: TaskDefinition | undef
   return parsed.ok && parsed.value.kind === 'once';
 }
 
-/** The node's default zone is nobody's choice. An update keeps the choice that a one-time task has made. */
+/** The user has not chosen the node's default zone. An update keeps the choice that a one-time task has made. */
 function hasChosenUtc({ timezone }: RequestedTiming, before: TaskDefinition | undefined): boolean {
   if (timezone !== undefined) return timezone !== null && UTC_NAME.test(timezone);
   return before?.schedule.kind === 'once' && getTaskTimeZone(before) !== null;

@@ -1,5 +1,5 @@
 /**
- * Laws about requests with `chain` (U10 to U13 in decision 0045). They judge by what the targets receive, and know
+ * Laws about requests with `chain` (U10 to U13 in decision 0045). They check what the targets receive, and know
  * nothing of how a run finds its upstream run.
  */
 import assert from 'node:assert/strict';
