@@ -12,6 +12,8 @@ export const NAMESPACE_FORMAT_MESSAGE =
 
 /** Chooses among the namespaces of a person if neither the path nor the query names one. API tokens ignore it. */
 export const NAMESPACE_HEADER = 'xcron-namespace';
+/** The value of that header for a request that must not omit any of the person's namespaces. */
+export const ALL_NAMESPACES = '*';
 
 const NAMESPACE = new RegExp(NAMESPACE_PATTERN);
 export const isNamespace = (name: string): boolean => NAMESPACE.test(name);

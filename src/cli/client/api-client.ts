@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
-import { addNamespaceToPath, NAMESPACE_HEADER } from '../../api/http/namespaces.ts';
+import { ALL_NAMESPACES, addNamespaceToPath, NAMESPACE_HEADER } from '../../api/http/namespaces.ts';
 import type { ResponseOf, RouteId } from '../../api/http/response-types.ts';
 import { describeForeignResponse, isGatewayStatus } from '../../client/errors.ts';
 import { createNodePool, type NodeAttempt, type NodePool, parseNodeUrls } from '../../client/requests/node-pool.ts';
@@ -92,6 +92,8 @@ interface ClientOptions {
   readonly token: string | null;
   /** The namespace of task requests. With null, requests address the tasks without a namespace, or all tasks. */
   readonly namespace: string | null;
+  /** Whether the command takes `--namespace`, so that the node may require it. */
+  readonly hasNamespaceOption?: boolean | undefined;
 }
 
 export type OpenStreamResult =
@@ -123,13 +125,14 @@ const EVENT_STREAM: StreamKind = {
 };
 
 export function createApiClient(
-  { server: given, token, namespace }: ClientOptions,
+  { server: given, token, namespace, hasNamespaceOption }: ClientOptions,
   nodes: NodePool = createNodePool(parseNodeUrls(given)),
 ): ApiClient {
   const servers = parseNodeUrls(given);
   const authorization: Readonly<Record<string, string>> = token === null ? {} : { authorization: `Bearer ${token}` };
   // Some paths have no place for the namespace, by which the node chooses among the roles of a person.
-  const namespaceHeader = namespace === null ? {} : { [NAMESPACE_HEADER]: namespace };
+  const named = namespace ?? (hasNamespaceOption ? ALL_NAMESPACES : null);
+  const namespaceHeader = named === null ? {} : { [NAMESPACE_HEADER]: named };
   const toNamespacedPath = (path: string): string => (namespace === null ? path : addNamespaceToPath(namespace, path));
   const explainMissingRoute = (result: ApiResponse, path: string, server: string): ApiResponse =>
     result.ok || result.code !== 'route_not_found' || toNamespacedPath(path) === path
@@ -231,7 +234,7 @@ export function createApiClient(
     servers,
     token,
     namespace,
-    withNamespace: (other) => createApiClient({ server: given, token, namespace: other }, nodes),
+    withNamespace: (other) => createApiClient({ server: given, token, namespace: other, hasNamespaceOption }, nodes),
     async send<Id extends RouteId>(request: ApiRequest<Id>, copies = createRequestCopies()) {
       const response = await tryNodes((server, signal) => {
         const sendCopy = (headers: HttpRequest['headers']) =>
@@ -302,7 +305,8 @@ function interpretResponse(
   }
   const message = formatProblem(problem);
   if (status === 401) {
-    return { ...createFailure(EXIT_CODES.refused, `${message}\n${TOKEN_HINT}`), affectsAllRequests: true };
+    const hint = problem.code === 'id_token_refused' ? ID_TOKEN_HINT : TOKEN_HINT;
+    return { ...createFailure(EXIT_CODES.refused, `${message}\n${hint}`), affectsAllRequests: true };
   }
   if (status === 403)
     return { ...createFailure(EXIT_CODES.refused, message), code: problem.code, affectsAllRequests: true };
@@ -336,6 +340,7 @@ const createFailure = (exit: ExitCode, message: string, retry: number | null = n
 
 const SERVER_HINT = 'give the URL of a node with --server URL or XCRON_SERVER';
 const TOKEN_HINT = 'Set XCRON_API_TOKEN to the API token of this node, or pass --api-token-file FILE.';
+const ID_TOKEN_HINT = 'Get a new ID token for xcron from your identity provider, and set XCRON_API_TOKEN to it.';
 const RETRY_AFTER_DEFAULT_MS = 500;
 
 function retryAfterMs(response: ResponseHead): number {

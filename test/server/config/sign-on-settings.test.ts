@@ -14,7 +14,8 @@ const errorsWith = (changes: Record<string, string>): string =>
 
 test('half a configuration of single sign-on is refused, and the message names the missing setting', () => {
   assert.equal(loadValidConfiguration({ environment: COMPLETE }).values.oidcGrants.length, 2);
-  for (const name of Object.keys(COMPLETE))
+  assert.match(errorsWith({ XCRON_API_TOKEN: '' }), /also needs api_token \(XCRON_API_TOKEN or --api-token-file\)$/);
+  for (const name of Object.keys(COMPLETE).filter((name) => name !== 'XCRON_API_TOKEN'))
     assert.match(errorsWith({ [name]: '' }), new RegExp(`also needs ${name.slice('XCRON_'.length).toLowerCase()}$`));
   for (const name of ['XCRON_OIDC_HEADER', 'XCRON_OIDC_NAME_CLAIM', 'XCRON_OIDC_GROUPS_CLAIM']) {
     const errors = configurationErrors({ environment: { [name]: 'roles', XCRON_API_TOKEN: 'secret' } });

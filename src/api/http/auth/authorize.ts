@@ -67,15 +67,19 @@ export function toRoutedRequest(
  */
 export function authorize(
   route: ApiRoute,
-  { role, tags, namespace }: Caller,
+  { role, tags, namespace, grants = [] }: Caller,
   { params, query }: Pick<ApiRequest, 'params' | 'query'>,
   isViewerDryRun = false,
 ): ApiError | null {
   const pathNamespace = params.namespace;
   const needed = getRequiredRole(route);
   const isAdmittedViewer = isViewerDryRun && role === 'viewer' && tags === null;
-  if (!isAdmittedViewer && !hasRole(role, needed))
-    return apiError('forbidden', `this request requires the role ${needed}, but your token has ${role}`);
+  if (!isAdmittedViewer && !hasRole(role, needed)) {
+    const sufficient = grants.filter((grant) => route.coversAllTasks !== true && hasRole(grant.role, needed));
+    const names = [...new Set(sufficient.map((grant) => grant.namespace))].join(', ');
+    const hint = names && `: name a namespace in which you are ${needed} (${names}), as with "--namespace"`;
+    return apiError('forbidden', `this request requires the role ${needed}, but your token has ${role}${hint}`);
+  }
   if (pathNamespace !== undefined && !isNamespace(pathNamespace))
     return fieldError('validation_failed', '/namespace', NAMESPACE_FORMAT_MESSAGE);
   // The query is not validated yet, so a parameter may be an array instead of a string.

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { chooseGrant, type GroupGrant } from '../../../tasks/access/group-grants.ts';
-import { isNamespace, NAMESPACE_FORMAT_MESSAGE, NAMESPACE_HEADER } from '../namespaces.ts';
+import { ALL_NAMESPACES, isNamespace, NAMESPACE_FORMAT_MESSAGE, NAMESPACE_HEADER } from '../namespaces.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
 
 /** Chooses the grant under which the request of a person runs. From there on, it is treated like that of a token. */
@@ -24,7 +24,9 @@ export function chooseRequestGrant(
   headers: IncomingHttpHeaders,
   routed: RoutedRequest | undefined,
 ): Result<RequestGrant, ApiError> {
-  const named = routed?.pathNamespace ?? (routed?.queryNamespace || headers[NAMESPACE_HEADER]?.toString() || null);
+  const header = headers[NAMESPACE_HEADER]?.toString();
+  const wantsAll = header === ALL_NAMESPACES;
+  const named = routed?.pathNamespace ?? (routed?.queryNamespace || (wantsAll ? null : header) || null);
   const covering = chooseGrant(grants, named);
   const own = [...new Set(grants.map(({ namespace }) => namespace))];
   const isWrite = routed?.isScopedWrite === true;
@@ -40,7 +42,7 @@ export function chooseRequestGrant(
     return refused(
       apiError('forbidden', `you have no role in the namespace of this request, only in ${own.join(', ')}`),
     );
-  const first = isWrite && own.length > 1 ? undefined : chooseGrant(grants, own[0] ?? null);
+  const first = (isWrite || wantsAll) && own.length > 1 ? undefined : chooseGrant(grants, own[0] ?? null);
   if (first !== undefined) return ok(first);
   return refused(
     apiError('namespace_refused', `name one of your namespaces (${own.join(', ')}), as with "--namespace"`),

@@ -72,5 +72,8 @@ function requireKeys(keys: JWTVerifyGetKey | null): JWTVerifyGetKey {
 
 function toApiError(error: Error): ApiError {
   if (error instanceof ProviderUnreachable) return PROVIDER_UNREACHABLE_ERROR;
+  const claim = error instanceof errors.JWTClaimValidationFailed ? error.claim : null;
+  if (claim === 'aud') return idTokenError('its audience is not in oidc_audience');
+  if (claim === 'iss') return idTokenError('its issuer is not oidc_issuer');
   return error instanceof errors.JWTExpired ? EXPIRED_ID_TOKEN_ERROR : idTokenError(error.message);
 }

@@ -122,3 +122,56 @@ test('the command line takes a long ID token, and the history names the person',
   const { text } = await node.send(ROOT_TOKEN, { method: 'GET', path: `/v1/tasks/${search?.id}/events` });
   assert.match(text, /"user:ada@example.com"/);
 });
+
+const runAs = ({ url }: SignOnNode, token: string, ...args: string[]) =>
+  runCliInProcess(args, { XCRON_SERVER: url, XCRON_API_TOKEN: token });
+
+test('a command asks a person with several namespaces for one, and hides none', async (t) => {
+  const node = await startSignOnNode(t);
+  const [, search] = await createTeamTasks(node);
+  const token = node.signIn('billing', 'search');
+  const get = ['task', 'get', search?.id ?? ''];
+  for (const args of [['status'], ['task', 'list'], get, ['task', 'get', 'key:bad']]) {
+    const { code, out, err } = await runAs(node, token, ...args);
+    assert.notEqual(code, 0, out);
+    assert.match(err, /name one of your namespaces \(billing, search\), as with "--namespace"/);
+  }
+  assert.equal((await runAs(node, token, ...get, '--namespace', 'search')).code, 0);
+  assert.equal((await runAs(node, token, 'status', '--namespace', 'search')).code, 0);
+  assert.doesNotMatch((await runAs(node, token, 'cluster', 'status')).err, /--namespace/);
+  for (const other of [node.signIn('search'), node.signIn('support', 'billing'), ROOT_TOKEN])
+    assert.equal((await runAs(node, other, ...get)).code, 0);
+});
+
+test('xcron token whoami shows every grant of a person', async (t) => {
+  const node = await startSignOnNode(t);
+  const { out } = await runAs(node, node.signIn('billing', 'search', 'support'), 'token', 'whoami');
+  for (const grant of [/editor +billing/, /editor +search/, /viewer +all/]) assert.match(out, grant);
+});
+
+test('a missing role names the namespaces in which the person has it', async (t) => {
+  const node = await startSignOnNode(t);
+  const resume = async (...groups: string[]) =>
+    (await runAs(node, node.signIn(...groups), 'task', 'resume', 'key:inv')).err;
+  assert.match(
+    await resume('support', 'billing'),
+    /has viewer: name a namespace .* \(billing\), as with "--namespace"/,
+  );
+  assert.match(await resume('support', 'billing', 'search'), /\(billing, search\)/);
+  assert.match(await resume('support', 'auditors'), /has viewer$/m);
+});
+
+test('the advice for a rejected ID token is about ID tokens', async (t) => {
+  const node = await startSignOnNode(t);
+  for (const [claims, cause] of [
+    [{ aud: 'wiki' }, /audience is not in oidc_audience/],
+    [{ iss: 'https://other.example.com' }, /issuer is not oidc_issuer/],
+    [{ exp: 1 }, /has expired/],
+  ] as const) {
+    const { err } = await runAs(node, node.provider.issue({ groups: ['billing'], ...claims }), 'task', 'list');
+    assert.match(err, cause);
+    assert.match(err, /new ID token/);
+    assert.doesNotMatch(err, /API token of this node/);
+  }
+  assert.match((await runAs(node, 'wrong-token', 'task', 'list')).err, /API token of this node/);
+});
