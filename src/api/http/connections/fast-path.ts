@@ -1,7 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../lib/base/clock.ts';
-import { invariant } from '../../../lib/base/invariant.ts';
 import type { Result } from '../../../lib/base/result.ts';
 import type { Authenticator } from '../auth/authenticate.ts';
 import { authorize, toRoutedRequest } from '../auth/authorize.ts';
@@ -197,7 +196,7 @@ function attach(socket: Socket, connections: Map<Socket, FastConnection>, option
   }
 
   function respond(response: ApiResponse | StreamingResponse): void {
-    invariant(!isStreamingResponse(response), 'I10', 'a fast-path request never gets a streaming response');
+    if (isStreamingResponse(response)) throw new TypeError('a fast-path request never gets a streaming response');
     connection.idleSinceMs = clock.monotonicMs();
     if (!socket.writable) return;
     const closing = isClosing() || head?.isLast === true;
@@ -369,7 +368,7 @@ export function createResponseSerializer(clock: Clock, keepAliveMs: number): Res
     let extraHeaders = '';
     for (const name in headers) {
       const value = headers[name] ?? '';
-      invariant(PRINTABLE_ASCII.test(value), 'I10', `the header ${name} contains an invalid character`);
+      if (!PRINTABLE_ASCII.test(value)) throw new TypeError(`the header ${name} contains an invalid character`);
       extraHeaders += `${name}: ${value}\r\n`;
     }
     return (
