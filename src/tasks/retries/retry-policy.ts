@@ -1,3 +1,12 @@
+/**
+ * Retry policy: decides whether a failure uses up an attempt, and when the next attempt is made.
+ *
+ * - A failure before the request was written is free, for as long as the run may wait for its target.
+ * - Every other failure uses an attempt. Under the default policy, a gateway's "unavailable" uses a spare attempt
+ *   instead, unless the application has responded on the route in the meantime.
+ * - After gateway errors and timeouts, the remaining attempts are paced: spread geometrically up to the run's deadline.
+ */
+
 import { destinationOf } from '../callbacks/destination.ts';
 import type { AttemptFailed, AttemptMeasurement, ExecutionFailed } from '../evolve/event.ts';
 import { type Attempt, countAttempts, type Execution } from '../execution.ts';
@@ -19,14 +28,7 @@ import type { RetryPolicy, Task } from '../task.ts';
 import type { FailureKind } from './outage.ts';
 import { classifyForRetry, isTokenOutage, TOKEN_FAILURE_TTL_MS, TOKEN_RETRY_DELAY_MS_MAX } from './token-outage.ts';
 
-/**
- * Retry policy: decides whether a failure uses up an attempt, and when the next attempt is made.
- *
- * - A failure before the request was written is free, for as long as the run may wait for its target.
- * - Every other failure uses an attempt. Under the default policy, a gateway's "unavailable" uses a spare attempt
- *   instead, unless the application has responded on the route in the meantime.
- * - After gateway errors and timeouts, the remaining attempts are paced: spread geometrically up to the run's deadline.
- */
+/** What the retry policy needs to know besides the run and the outcome of its attempt. */
 export interface OutcomeContext {
   /** The feature level: the newest entry version that every member can read. */
   readonly level?: number;
