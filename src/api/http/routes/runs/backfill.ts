@@ -76,7 +76,7 @@ const backfillBody = closedObject({
   chain: Type.Optional(
     Type.Boolean({
       description:
-        'Also backfill every task that runs after this one, each after its upstream tasks. `limit` then counts all of them.',
+        'Also backfill every task that runs after this one, each after its upstream tasks. `limit` then counts all of them. It cannot be combined with `again`.',
     }),
   ),
   dry_run: Type.Optional(Type.Boolean({ description: 'Only count the due times, without running them.' })),
