@@ -225,6 +225,25 @@ describe('a dependent task under a rate limit', () => {
     assert.deepEqual(callsOf(takeCalls(), 'b'), ['01T00:05', '01T02:00']);
   });
 
+  test('records none of the waits of an earlier run whose queue position it takes', async (t) => {
+    const { put, advance, client, runs, url } = await startLinkedTasks(t);
+    const operate = (name: string) => fetch(`${url()}/v1/cluster/${name}`, { method: 'POST' });
+    await client().setLimit('slow', { rate: '1/h' });
+    await put('a', { schedule: '*/7 * * * *' });
+    await put('b', { after: ['a'], limit: 'slow', overlap: 'queue' });
+    await advance('01T00:15');
+    await operate('pause');
+    await advance('01T00:20');
+    await operate('resume');
+    await advance('01T01:30');
+    // This run has the position of the one of 00:14, but became due long after the pause.
+    const sent = (await runs('b')).findLast(({ state }) => state === 'succeeded');
+    assert.deepEqual(
+      sent.waits.map(({ reason }) => reason),
+      ['rate_limit'],
+    );
+  });
+
   for (const overlap of ['skip', 'queue', 'replace', 'allow'] as const)
     test(`with overlap ${overlap}, sends its newest run, and keeps its turn`, async (t) => {
       const { put, advance, client, callAges } = await startLinkedTasks(t);

@@ -23,10 +23,6 @@ test('U2: a repair leaves a due time that a task at its max_runs may regain', as
   await assertLinksHold(70176);
 });
 
-test('a run that takes the queue position of an earlier one records none of its waits', async () => {
-  await assertLinksMeet(70153, ['supersededSkips']);
-});
-
 test('U1: a task that gets jitter at its max_runs does not regain the time of its last run', async () => {
   await assertLinksMeet(910051, ['endedByMaxRuns']);
 });
