@@ -96,6 +96,38 @@ const CASES: Record<string, Case> = {
     choice: { first: 'a', target: 'slow', meetsDueTime: true },
     scenario: { ...BASE, a: { ...PLAIN_TASK, fields: { overlap: 'skip' } } },
   },
+  'a trial before the due time of an interval is not taken for a scheduled run': {
+    law: 'trial-apart',
+    choice: { first: 'a', target: 'succeeds', meetsDueTime: true },
+    scenario: { ...BASE, cadence: 'interval' },
+  },
+  'a due time that fails without a claim uses one of `max_runs`, so `alert_after` is out of reach': {
+    law: 'inherited-twin',
+    scenario: {
+      ...BASE,
+      cadence: 'monthEnd',
+      b: {
+        ...PLAIN_TASK,
+        fields: { max_runs: 2, start_within: '293m', alert_after: 3, ...ALERTING },
+        isJob: true,
+        schedule: 'same',
+      },
+      steps: [{ action: 'job-pause', key: 'b', afterPeriods: 1.21 }],
+    },
+  },
+  'a missed job waits on a day off, although its upstream task has only just caught up': {
+    law: 'job-like-callback',
+    scenario: {
+      ...BASE,
+      cadence: 'monthEnd',
+      b: { ...PLAIN_TASK, fields: { start_within: '4m', otherwise: 'previous_workday' }, schedule: 'other' },
+      steps: [
+        { action: 'downtime', key: 'a', afterPeriods: 3.37 },
+        { action: 'change-target', key: 'a', afterPeriods: 0.57, target: 'succeeds' },
+        { action: 'downtime', key: 'a', afterPeriods: 3.37 },
+      ],
+    },
+  },
   'a trial does not stand in for a night that has failed': {
     law: 'trial-apart',
     choice: { first: 'a', target: 'succeeds', meetsDueTime: false },

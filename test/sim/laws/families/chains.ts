@@ -15,8 +15,8 @@ import type { Behaviour, Call } from '../world/targets.ts';
 /** A trial's runs get their time within this long after the request. A whole minute belongs to the schedule. */
 const TRIAL_REQUEST_MS = 2_000;
 const MINUTE_MS = 60_000;
-/** A slow run of the trial then ends after the due time. */
-const TRIAL_LEAD_MS = 13_000;
+/** A slow run of the trial then ends after the due time. The half second keeps the trial off a whole minute. */
+const TRIAL_LEAD_MS = 12_500;
 const REPAIRED_PERIODS = 6;
 /** Enough time for prompt targets to receive a repair. */
 const SETTLING_MS = 120_000;
