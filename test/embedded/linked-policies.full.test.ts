@@ -228,8 +228,8 @@ describe('a dependent task under a rate limit', () => {
   test('records none of the waits of an earlier run whose queue position it takes', async (t) => {
     const { put, advance, client, runs, url } = await startLinkedTasks(t);
     const operate = (name: string) => fetch(`${url()}/v1/cluster/${name}`, { method: 'POST' });
-    await client().setLimit('slow', { rate: '1/h' });
-    await put('a', { schedule: '*/7 * * * *' });
+    await client().setLimit('slow', { rate: '1/53m' });
+    await put('a', { schedule: '7,14,21,50 * * * *' });
     await put('b', { after: ['a'], limit: 'slow', overlap: 'queue' });
     await advance('01T00:15');
     await operate('pause');
@@ -247,7 +247,8 @@ describe('a dependent task under a rate limit', () => {
   for (const overlap of ['skip', 'queue', 'replace', 'allow'] as const)
     test(`with overlap ${overlap}, sends its newest run, and keeps its turn`, async (t) => {
       const { put, advance, client, callAges } = await startLinkedTasks(t);
-      await client().setLimit('shared', { rate: '2/h' });
+      // A rate limit also advances with real time, so its tokens must not coincide with due times.
+      await client().setLimit('shared', { rate: '1/1837s' });
       const fields = { schedule: '*/5 * * * *', limit: 'shared', overlap };
       await put('a', { schedule: '*/5 * * * *' });
       await put('plain', fields);
