@@ -47,9 +47,9 @@ export function createMovableClock(start: string | Date = new Date()): MovableCl
   async function advanceTo(untilMs: number): Promise<void> {
     for (;;) {
       const next = await Promise.all([...nodes].map((node) => node.waitUntilIdle(untilMs)));
-      const nextAtMs = Math.min(untilMs, ...next.filter((ms) => ms !== null));
-      if (nextAtMs <= nowMs) return;
-      moveTo(nextAtMs);
+      if (nowMs >= untilMs) return;
+      // The clock stays if work has just become due, because rate limits also advance with real time.
+      moveTo(Math.min(untilMs, ...next.filter((ms) => ms !== null)));
     }
   }
 
