@@ -7,7 +7,7 @@ import type { Execution } from '../../../src/client/responses.ts';
 import { isExcused } from './exceptions.ts';
 import { omitFields } from './fields.ts';
 import type { Play } from './play.ts';
-import { type Scenario, usesField } from './scenario.ts';
+import { catchesUp, type Scenario, usesField } from './scenario.ts';
 import { toTimestamp } from './world/api.ts';
 import type { Alert } from './world/targets.ts';
 
@@ -76,6 +76,16 @@ export const isReportOf = ({ kind, text }: Fact, ...columns: string[]): boolean 
 export function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boolean {
   const hasFailed = facts.some(({ kind, text }) => kind === 'call' && !text.endsWith(': 200'));
   return hasFailed && usesField(scenario, 'limit');
+}
+
+/** `replace` cancels each missed run when the next one starts. A few milliseconds decide whether it was sent before. */
+export function isReplacedMisfire(scenario: Scenario): Excuse {
+  const replacesMisfires = catchesUp(scenario) && usesField(scenario, 'overlap', 'replace');
+  return ({ kind, key, atMs = 0, nominalAtMs = 0 }, all) => {
+    const isReplacedBy = (other: Fact): boolean =>
+      other.key === key && (other.nominalAtMs ?? 0) > nominalAtMs && Math.abs((other.atMs ?? 0) - atMs) <= RACE_MS;
+    return isExcused('skippedOrCancelled', replacesMisfires && kind === 'call' && all.some(isReplacedBy));
+  };
 }
 
 const formatFact = ({ kind, key, text, atMs }: Fact): string =>

@@ -5,6 +5,7 @@
 import fc from 'fast-check';
 import { DAY_MS } from '../../../../src/lib/base/time-units.ts';
 import { isExcused } from '../exceptions.ts';
+import { isReplacedMisfire } from '../facts.ts';
 import { anyNeutralField, type Fields, omitFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law, namesOf } from '../law.ts';
 import { INTERRUPTION_FACTOR, type Play, type Variation } from '../play.ts';
@@ -63,7 +64,7 @@ const neutralSetting: Law<{ fields: readonly Fields[]; setting: keyof typeof CLU
       ...omitFields(neutral, [...used, ...listUnsuitableFields(scenario, definition, key)]),
       ...definition,
     });
-    await trial.assertNoEffect({ ...CLUSTER_SETTINGS[setting], define });
+    await trial.assertNoEffect({ ...CLUSTER_SETTINGS[setting], define }, isReplacedMisfire(scenario));
   },
 };
 
@@ -92,7 +93,7 @@ function takeStepsWithin({ cadence, steps }: Scenario, durationMs: number): read
 const unreachedLimit: Law<keyof typeof UNREACHED_LIMITS> = {
   choices: fc.constantFrom(...namesOf(UNREACHED_LIMITS)),
   narrow: (scenario) => ({ ...scenario, steps: takeStepsWithin(scenario, LONGEST_SCENARIO_MS) }),
-  check: (trial, limit) => trial.assertNoEffect(UNREACHED_LIMITS[limit]),
+  check: (trial, limit) => trial.assertNoEffect(UNREACHED_LIMITS[limit], isReplacedMisfire(trial.scenario)),
 };
 
 export const SETTING_LAWS = { repeatable, 'neutral-setting': neutralSetting, 'unreached-limit': unreachedLimit };
