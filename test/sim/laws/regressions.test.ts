@@ -128,6 +128,26 @@ const CASES: Record<string, Case> = {
       ],
     },
   },
+  'the dry run of a backfill predicts that a cancelled task refuses it': {
+    law: 'dry-run',
+    choice: 'body',
+    scenario: {
+      ...BASE,
+      steps: [
+        { action: 'cancel', key: 'a', afterPeriods: 0.13 },
+        { action: 'backfill', key: 'a', afterPeriods: 1.21 },
+      ],
+    },
+  },
+  'a limit that is never reached does not change which missed run `replace` keeps': {
+    law: 'unreached-limit',
+    choice: 'named-rate',
+    scenario: {
+      ...BASE,
+      a: { ...JOB, fields: { misfire: 'all', overlap: 'replace' } },
+      steps: [{ action: 'job-pause', key: 'a', afterPeriods: 3.37 }],
+    },
+  },
   'a trial does not stand in for a night that has failed': {
     law: 'trial-apart',
     choice: { first: 'a', target: 'succeeds', meetsDueTime: false },

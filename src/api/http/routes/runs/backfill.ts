@@ -118,7 +118,8 @@ const backfillResponseSchema = closedObject({
   ),
   warnings: Type.Optional(
     Type.Array(Type.String(), {
-      description: 'Names the due times whose upstream run has not succeeded, and the steps that `chain` leaves out.',
+      description:
+        'Names the due times whose upstream run has not succeeded, and the steps that `chain` leaves out. A dry run also warns if the task is paused or cancelled.',
     }),
   ),
 });
@@ -184,8 +185,11 @@ async function backfillOneTask(
   if ('failed' in scan) return scan;
   const { found } = scan;
   if (found.crossesChangeAtMs !== undefined) return createChangedScheduleError(found.crossesChangeAtMs);
-  const warnings = await findUpstreamWarnings(scan, node);
-  const details = warnings.length === 0 ? {} : { warnings: [...warnings] };
+  const { state } = scan.task;
+  const warnings = [...(await findUpstreamWarnings(scan, node))];
+  if (found.count > 0 && (state === 'paused' || state === 'cancelled'))
+    warnings.push(`the task is ${state}, so the backfill would be refused`);
+  const details = warnings.length === 0 ? {} : { warnings };
   if (isDryRun || found.count === 0) return backfillResponse(found, 0, details);
   const outcome = await node.submit({ ...toBackfillCommand(scan), version }, requestContext);
   return outcome.outcome === 'committed' ? backfillResponse(found, found.count, details) : toConflictOrError(outcome);

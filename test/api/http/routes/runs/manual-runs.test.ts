@@ -111,6 +111,20 @@ test('a backfill supports dry runs, runs each due time once, reports progress an
   assert.equal(jsonBodyOf(await backfill(range)).done, 3);
 });
 
+for (const [state, method, action, code] of [
+  ['paused', 'POST', '/pause', 'task_paused'],
+  ['cancelled', 'DELETE', '', 'task_finished'],
+])
+  test(`the dry run of a backfill counts the runs of a ${state} task, and warns of the refusal`, async () => {
+    const server = createTestServer();
+    const path = await create(server, {});
+    await server.inject(method, `${path}${action}`);
+    const backfill = (json: object) => server.inject('POST', `${path}/backfill`, { json: { from: '3h', ...json } });
+    const { matched, warnings } = jsonBodyOf(await backfill({ dry_run: true }));
+    assert.deepEqual([matched, warnings], [3, [`the task is ${state}, so the backfill would be refused`]]);
+    assert.equal(jsonBodyOf(await backfill({})).code, code);
+  });
+
 test('a long backfill range is processed in several requests through next_from', async () => {
   const server = createTestServer();
   const path = await create(server, { schedule: '* * * * *' });
