@@ -4,6 +4,7 @@ import { Pool } from 'undici';
 import { reservePort } from '../harness/ports.ts';
 import { createTempDir, type PeerServer, spawnServer } from './own-servers.ts';
 import {
+  addConcurrently,
   addInBatches,
   installPackages,
   type JobBatch,
@@ -70,22 +71,13 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
     concurrency: CONCURRENCY,
   }).waitUntilReady();
 
-  async function addEach(concurrency: number, seconds: number): Promise<number> {
-    const until = performance.now() + seconds * 1_000;
-    let count = 0;
-    const loop = async (): Promise<void> => {
-      while (performance.now() < until) {
-        count += 1;
-        const data = { url: `http://127.0.0.1:9/orders/${count}`, body: '{"report":"daily","n":1}' };
-        await queue.add('call', data, { ...RETRIES, delay: YEAR_MS + count * 1_000 });
-      }
-    };
-    await Promise.all(Array.from({ length: concurrency }, loop));
-    return count;
-  }
+  const addOne = (number: number): Promise<unknown> => {
+    const data = { url: `http://127.0.0.1:9/orders/${number}`, body: '{"report":"daily","n":1}' };
+    return queue.add('call', data, { ...RETRIES, delay: YEAR_MS + number * 1_000 });
+  };
 
   serveCommands((command: QueueCommand) => {
-    if (command.kind === 'single') return addEach(command.concurrency, command.seconds);
+    if (command.kind === 'single') return addConcurrently(command.concurrency, command.seconds, addOne);
     const { url, body, dueAtMs, count } = command;
     let id = 0;
     return addInBatches(count, (size) => {

@@ -7,6 +7,7 @@ import { checkOutRelease } from '../checks/released/checkout.ts';
 import type { NodeProcess } from '../harness/node-process.ts';
 import { startBullMq } from './bullmq.ts';
 import { type BenchTarget, createUrlSequence, startTarget } from './calls.ts';
+import { startCreateTaskClient } from './create-task-client.ts';
 import { measureGrpcPuts, PUT, startEtcd } from './etcd.ts';
 import { BODY, createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import type { LoadResult } from './load.ts';
@@ -34,7 +35,7 @@ interface Setup extends Sizes {
 }
 
 /** The release that runs beside the working tree. */
-export const BASELINE = '4045decf';
+export const BASELINE = '78d94d6d';
 
 const XCRON = 'xcron';
 const CONNECTIONS = 64;
@@ -196,13 +197,14 @@ async function compareWithQueues(
   print('bulk creation, 1 node', '/s', bulk);
   if (onlyBulk) return;
 
+  const oneByOne = (client: QueueProcess) => (): Promise<number> =>
+    client.measure({ kind: 'single', concurrency: CONNECTIONS, seconds });
   const single = await runAlternating(rounds, {
-    ...(bullMq === null
-      ? {}
-      : { 'BullMQ add': () => bullMq.measure({ kind: 'single', concurrency: CONNECTIONS, seconds }) }),
-    ...bothVersions(async (node) => (await measureCreations([node], CONNECTIONS, seconds)).perSecond),
+    ...(bullMq === null ? {} : { 'BullMQ add': oneByOne(bullMq) }),
+    [BASELINE]: oneByOne(await startCreateTaskClient(cleanup, released)),
+    [XCRON]: oneByOne(await startCreateTaskClient(cleanup, current)),
   });
-  print(`createTask, 1 node, ${CONNECTIONS} at once`, '/s', single);
+  print(`createTask from Node, 1 node, ${CONNECTIONS} at once`, '/s', single);
 
   const bursts = await runAlternating(rounds, {
     'undici alone': () => measureUndici(tasks, target),

@@ -72,3 +72,21 @@ export async function addInBatches(count: number, add: (size: number) => Promise
   for (let left = count; left > 0; left -= BULK_BATCH_SIZE) await add(Math.min(left, BULK_BATCH_SIZE));
   return count;
 }
+
+/** Keeps `concurrency` calls of `add` in flight for that long, each with its number. Returns the number of calls. */
+export async function addConcurrently(
+  concurrency: number,
+  seconds: number,
+  add: (number: number) => Promise<unknown>,
+): Promise<number> {
+  const untilMs = performance.now() + seconds * 1_000;
+  let count = 0;
+  const loop = async (): Promise<void> => {
+    while (performance.now() < untilMs) {
+      count += 1;
+      await add(count);
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, loop));
+  return count;
+}
