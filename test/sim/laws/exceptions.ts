@@ -64,7 +64,7 @@ export const EXCEPTIONS = {
     page: 'schedules.md',
     quote: 'A run waits for a target that is down only until the next run is due.',
   },
-  dryBackfillOnlyCounts: { page: 'http-api.md', quote: 'Only count the due times, without running them.' },
+  dryBackfillWarns: { page: 'http-api.md', quote: 'a dry run also warns if the task is paused or cancelled.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
   intervalFromCreation: {
     page: 'schedules.md',

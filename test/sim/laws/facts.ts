@@ -7,7 +7,7 @@ import type { Execution } from '../../../src/client/responses.ts';
 import { isExcused } from './exceptions.ts';
 import { omitFields } from './fields.ts';
 import type { Play } from './play.ts';
-import { catchesUp, type Scenario, usesField } from './scenario.ts';
+import { catchesUp, type Scenario, usesField, withFieldsOf } from './scenario.ts';
 import { toTimestamp } from './world/api.ts';
 import type { Alert } from './world/targets.ts';
 
@@ -80,11 +80,15 @@ export function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boo
 
 /** `replace` cancels each missed run when the next one starts. A few milliseconds decide whether it was sent before. */
 export function isReplacedMisfire(scenario: Scenario): Excuse {
-  const replacesMisfires = catchesUp(scenario) && usesField(scenario, 'overlap', 'replace');
+  const replacesMisfires = (own: Scenario): boolean => catchesUp(own) && usesField(own, 'overlap', 'replace');
   return ({ kind, key, atMs = 0, nominalAtMs = 0 }, all) => {
+    const isMisfire = kind === 'call' && atMs - nominalAtMs > TOLERANCE_MS;
     const isReplacedBy = (other: Fact): boolean =>
       other.key === key && (other.nominalAtMs ?? 0) > nominalAtMs && Math.abs((other.atMs ?? 0) - atMs) <= RACE_MS;
-    return isExcused('skippedOrCancelled', replacesMisfires && kind === 'call' && all.some(isReplacedBy));
+    return isExcused(
+      'skippedOrCancelled',
+      isMisfire && replacesMisfires(withFieldsOf(scenario, key)) && all.some(isReplacedBy),
+    );
   };
 }
 

@@ -129,6 +129,14 @@ export const withoutSteps = (scenario: Scenario, ...actions: Step['action'][]): 
   steps: scenario.steps.filter(({ action }) => !actions.includes(action)),
 });
 
+/** Leaves out the other task and the patches of it. */
+export function withFieldsOf(scenario: Scenario, key: string): Scenario {
+  const { a, b, steps } = scenario;
+  if (b === null) return scenario;
+  const isOwn = (step: Step): boolean => step.action !== 'patch' || step.key === key;
+  return { ...scenario, a: key === 'b' ? b : a, b: null, steps: steps.filter(isOwn) };
+}
+
 /** Whether the history leaves several missed runs that the task wants to send. */
 export const catchesUp = (scenario: Scenario): boolean =>
   usesField(scenario, 'misfire', 'all') && hasStep(scenario, 'downtime', 'cluster-pause', 'job-pause');

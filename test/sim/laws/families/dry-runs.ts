@@ -8,7 +8,7 @@ import { isRecord } from '../../../../src/lib/base/is-record.ts';
 import { isExcused } from '../exceptions.ts';
 import type { Law } from '../law.ts';
 import type { Play } from '../play.ts';
-import { isAccepted, type Method, type Reply } from '../world/api.ts';
+import { findRefusal, isAccepted, type Method, type Reply } from '../world/api.ts';
 
 /** Where the request says `dry_run`. */
 type Place = 'body' | 'query';
@@ -34,8 +34,10 @@ const dryRun: Law<Place> = {
         const dry = await sendDryRun(play, place, method, path, body);
         assert.ok(!isAccepted(dry) || play.world.appliedIndex === indexBefore, `a dry ${method} ${path} writes`);
         const real = await play.ask(method, path, body);
-        const isRefusalPredicted = !isAccepted(real) && /would be refused/.test(String(readMember(dry, 'warnings')));
-        if (isExcused('dryBackfillOnlyCounts', isRefusalPredicted)) return real;
+        if (isExcused('dryBackfillWarns', /backfill would be refused/.test(String(readMember(dry, 'warnings'))))) {
+          assert.match(String(findRefusal(real)?.code), /^task_(paused|finished)$/, 'a dry backfill warns falsely');
+          return real;
+        }
         for (const name of isAccepted(dry) ? PREDICTIONS : [])
           assert.deepEqual(
             readMember(real, name),
