@@ -210,6 +210,7 @@ describe('the dashboard, full checks', () => {
     const { page } = await openPage(t, browser, `${first.url}/#/tasks`);
     await page.getByRole('link', { name: 'before' }).waitFor();
     await createTask(first.url, {
+      key: 'frequent',
       name: 'frequent',
       schedule: EVERY_SECOND,
       callback: { url: `${sink.url}/frequent` },
@@ -237,6 +238,12 @@ describe('the dashboard, full checks', () => {
       .first()
       .waitFor();
     await assertAccessible(page, 'missed due times');
+    const change = (action: string) => fetch(`${restarted.url}/v1/tasks/key:frequent/${action}`, { method: 'POST' });
+    await change('pause');
+    await page.getByRole('button', { name: 'Backfill all' }).click();
+    await page.getByText('the task is paused, so the backfill would be refused').waitFor();
+    await page.getByRole('button', { name: 'Cancel' }).click();
+    await change('resume');
     await page.getByRole('button', { name: 'Backfill all' }).click();
     await page.getByRole('button', { name: /^Backfill \d+ runs?$/ }).click();
     await page.getByText(/^[1-9]\d* runs? queued\.$/).waitFor();

@@ -39,9 +39,10 @@ export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
         const result = await (sendsFailed
           ? client.send<BackfillResponse>('POST', path, { body })
           : sendWithRetries<BackfillResponse>(client, path, body));
+        const reasons = result.ok ? (result.value.warnings ?? []) : [result.problem.detail];
+        const label = isolateBidi(formatTaskLabel(row.task));
+        setRefusals((before) => [...before, ...reasons.map((reason) => `${label}: ${reason}`)]);
         if (result.ok) setRuns((before) => before + result.value.matched);
-        else
-          setRefusals((before) => [...before, `${isolateBidi(formatTaskLabel(row.task))}: ${result.problem.detail}`]);
         if (result.ok) setUnknown((before) => before + (result.value.unknown ?? 0));
         if (result.ok) setFailed((before) => before + (result.value.failed ?? 0));
         from = result.ok ? result.value.next_from : null;

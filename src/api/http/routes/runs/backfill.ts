@@ -119,7 +119,7 @@ const backfillResponseSchema = closedObject({
   warnings: Type.Optional(
     Type.Array(Type.String(), {
       description:
-        'Names the due times whose upstream run has not succeeded, and the steps that `chain` leaves out. A dry run also warns if the task is paused or cancelled.',
+        'Names the due times whose upstream run has not succeeded, and the steps that `chain` leaves out. Without `chain`, a dry run also warns if the task is paused or cancelled.',
     }),
   ),
 });
