@@ -5,8 +5,8 @@ import { addConcurrently, type QueueProcess, serveCommands, startQueueProcess } 
 import { fillSequence, startSequence } from './sequence.ts';
 
 /**
- * Calls `createTask` as a Node application does: from its own process, with undici, and parsing each response. A queue's
- * client also runs in Node, so wrk would leave xcron more of the shared cores than the queue gets.
+ * Calls `createTask` as a Node application does: from its own process, with undici, and parsing each response. A
+ * queue's client also runs in Node, so wrk would leave xcron more of the shared cores than the queue gets.
  */
 const CLIENT_FLAG = '--create';
 
