@@ -57,9 +57,13 @@ export async function simulateThresholds(seed: number): Promise<ThresholdReport>
   const { failoversMs, errors } = world;
   const endMs = START_MS + PERIODS * PERIOD_MS;
   const violations = tasks.flatMap(({ key, fields }) =>
-    checkThreshold({ ...world.seen(key), alertAfter: fields.alert_after, failoversMs, endMs }).map(
-      (violation) => `${violation}: ${JSON.stringify(fields)}`,
-    ),
+    checkThreshold({
+      ...world.seen(key),
+      alertAfter: fields.alert_after,
+      overlap: fields.overlap,
+      failoversMs,
+      endMs,
+    }).map((violation) => `${violation}: ${JSON.stringify(fields)}`),
   );
   const silentKeys = tasks.map(({ key }) => key).filter((key) => world.seen(key).notifications.size === 0);
   return { violations: [...errors, ...violations], silentKeys };

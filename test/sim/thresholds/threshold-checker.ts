@@ -1,3 +1,4 @@
+import type { OverlapPolicy } from '../../../src/tasks/fields/choices.ts';
 import { formatTime } from '../owners/alert-model.ts';
 import { PERIOD_MS, type SeenAttempt, type SeenTask, START_MS } from './threshold-world.ts';
 
@@ -10,15 +11,21 @@ const UNCERTAIN_MS = 10_000;
 
 export interface ThresholdHistory extends SeenTask {
   readonly alertAfter: number;
+  readonly overlap: OverlapPolicy;
   readonly failoversMs: readonly number[];
   readonly endMs: number;
 }
 
-export const checkThreshold = (history: ThresholdHistory): readonly string[] => [
-  ...findEarlyAlerts(history),
-  ...findSilentFailures(history),
-  ...findMisorderedNotifications(history),
-];
+export function checkThreshold(seen: ThresholdHistory): readonly string[] {
+  const history = seen.overlap === 'replace' ? { ...seen, attempts: seen.attempts.map(endAtNextDueTime) } : seen;
+  return [...findEarlyAlerts(history), ...findSilentFailures(history), ...findMisorderedNotifications(history)];
+}
+
+/** `replace` closes a request that is open at the next due time, which counts as a failure (docs/alerts.md). */
+function endAtNextDueTime(attempt: SeenAttempt): SeenAttempt {
+  const nextDueMs = START_MS + (dueAt(attempt.startedAtMs) + 1) * PERIOD_MS;
+  return attempt.endedAtMs > nextDueMs ? { ...attempt, endedAtMs: nextDueMs, isSuccess: false } : attempt;
+}
 
 /** The number of the last due time at or before this time. */
 const dueAt = (atMs: number): number => Math.floor((atMs - START_MS) / PERIOD_MS);
