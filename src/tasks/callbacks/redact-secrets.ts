@@ -49,6 +49,10 @@ const CUT_DISTANCE_CHARS_MAX = 24;
 /** Keeps all offsets: only this letter has a longer lower case. */
 const foldCase = (text: string): string => text.replaceAll('İ', 'i').toLowerCase();
 
+/** An HTML page shows its text this way. Line breaks are kept, because PHP labels plain text as HTML by default. */
+export const collapseSpaces = (text: string): string =>
+  text.replace(/\s+/g, (spaces) => (spaces.includes('\n') ? '\n' : ' '));
+
 /**
  * Replaces with `*` each value, each fragment of one, and what remains of one at the end of the text or beside a
  * `CUT_MARK`, in any case and escaping. `phrases` are replaced only as a whole.
@@ -56,7 +60,8 @@ const foldCase = (text: string): string => text.replaceAll('İ', 'i').toLowerCas
 export function maskValues(text: string, values: readonly string[], phrases: readonly string[] = []): string {
   if (values.length + phrases.length === 0) return text.toWellFormed();
   const fragments = new Set<string>();
-  const forms = [...new Set(values.flatMap((value) => [value, ...unescapedFormsOf(value)]))].map(foldCase);
+  const spellings = values.flatMap((value) => [value, collapseSpaces(value), ...unescapedFormsOf(value)]);
+  const forms = [...new Set(spellings)].map(foldCase);
   for (const form of forms)
     for (let at = 0; at <= Math.max(0, form.length - FRAGMENT_CHARS); at += 1)
       fragments.add(form.slice(at, at + FRAGMENT_CHARS));

@@ -1,4 +1,9 @@
-import { ASCII_ENTITIES, type ExposedSecrets, redactSecrets } from '../../../../tasks/callbacks/redact-secrets.ts';
+import {
+  ASCII_ENTITIES,
+  collapseSpaces,
+  type ExposedSecrets,
+  redactSecrets,
+} from '../../../../tasks/callbacks/redact-secrets.ts';
 import { truncateToBytes } from './response.ts';
 
 /** How much of an HTML response is searched for text. The message of an error page often follows its style sheet. */
@@ -16,12 +21,10 @@ export const isHtml = (contentType: string | readonly string[] | undefined): boo
  */
 export function extractVisibleText(source: string, exposed: ExposedSecrets | null, bytesMax: number): string | null {
   const start = source.slice(0, findTextEnd(source, bytesMax));
-  const text = (exposed === null ? start : redactSecrets(start, exposed))
+  const decoded = (exposed === null ? start : redactSecrets(start, exposed))
     .replace(MARKUP, (_markup, _hidden, tag: string | undefined) => separatorOf(tag))
-    .replace(CHARACTER_REFERENCE, decodeReference)
-    // Line breaks are kept, because PHP labels plain text as HTML by default.
-    .replace(/\s+/g, (spaces) => (spaces.includes('\n') ? '\n' : ' '))
-    .trim();
+    .replace(CHARACTER_REFERENCE, decodeReference);
+  const text = collapseSpaces(decoded).trim();
   return text === '' ? null : truncateToBytes(text, bytesMax);
 }
 
