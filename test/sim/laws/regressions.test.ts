@@ -148,6 +148,16 @@ const CASES: Record<string, Case> = {
       steps: [{ action: 'job-pause', key: 'a', afterPeriods: 3.37 }],
     },
   },
+  'the report counts a run that jitter still delays, also behind a backlog': {
+    law: 'done-upstream',
+    choice: 'once',
+    scenario: {
+      ...BASE,
+      startDate: '2027-03-12',
+      cadence: 'fiveMinutes',
+      a: { ...PLAIN_TASK, fields: { limit: 'slow', jitter: '2h' } },
+    },
+  },
   'a trial does not stand in for a night that has failed': {
     law: 'trial-apart',
     choice: { first: 'a', target: 'succeeds', meetsDueTime: false },
