@@ -106,6 +106,17 @@ export const EXCEPTIONS = {
   manualRunOutsideSchedule: { page: 'tasks.md', quote: 'To add one run outside the schedule' },
   manualRunUsesLimit: { page: 'tasks.md', quote: "It still waits for the task's [`limit`](limits.md)." },
   queuedRunWaits: { page: 'schedules.md', quote: '| `queue` | The new run waits.' },
+  queueSendsLatest: { page: 'schedules.md', quote: 'If several become due, only the latest is sent' },
+  limitAppliesAtOnce: { page: 'limits.md', quote: "A change of a task's `limit` also applies to its waiting runs." },
+  waitingRunSurvivesPause: {
+    page: 'dependencies.md',
+    quote: '| Pause a dependent task | Its waiting runs stay until you resume it.',
+  },
+  overlapAppliesAtRelease: { page: 'dependencies.md', quote: '| `overlap` | At 02:40 |' },
+  futureEndNeedsDueTime: {
+    page: 'tasks.md',
+    quote: 'a new task without a due time before its future `ends_at` is invalid, even if it comes from an export.',
+  },
   skipWaitsForChain: {
     page: 'dependencies.md',
     quote:

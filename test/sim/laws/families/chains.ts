@@ -51,6 +51,12 @@ const waitsForTrial = (scenario: Scenario): boolean =>
   isExcused('queuedRunWaits', usesField(scenario, 'overlap', 'queue')) ||
   isExcused('skipWaitsForChain', usesField(scenario, 'overlap', 'skip'));
 
+/** Whether the scheduled runs of a task have overlapped by themselves. Beside a trial, the skipped one would wait. */
+async function hasSkippedRun(play: Play): Promise<boolean> {
+  const reports = await Promise.all(play.keys.map((key) => play.readReport(key)));
+  return reports.some((report) => (report?.outcomes.overlap ?? 0) > 0);
+}
+
 interface TrialChoice {
   readonly first: Key;
   /** How the targets respond to the runs of a trial. */
@@ -100,7 +106,15 @@ const trialApart: Law<TrialChoice> = {
     const mayWait = waitsForTrial(trial.scenario);
     const select = (facts: readonly Fact[]): Fact[] =>
       facts.filter(isOfSchedule).map((fact) => (mayWait ? { ...fact, atMs: 0 } : fact));
-    assertSameFacts(select(await trial.observe({})), select(withTrials));
+    const withoutTrials = await trial.play({}, async (play) => {
+      trial.excuseIf('skipWaitsForChain', usesField(trial.scenario, 'overlap', 'skip') && (await hasSkippedRun(play)));
+      return collectFacts(play);
+    });
+    // The retry of a trial's dead letter finishes a completed task again, so its retention starts later.
+    const isRetainedLonger = ({ kind, key }: Fact): boolean =>
+      isExcused('retentionInBackground', kind === 'report' && hasStep(trial.scenario, 'retry')) &&
+      !withoutTrials.some((fact) => fact.kind === 'state' && fact.key === key);
+    assertSameFacts(select(withoutTrials), select(withTrials), isRetainedLonger);
   },
 };
 

@@ -39,12 +39,16 @@ const withoutBackfills = (scenario: Scenario): Scenario =>
  * behind it is not yet blocked.
  */
 function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
-  const columns = ['pending', 'missed', ...(usesField(scenario, 'overlap') ? ['skipped'] : [])];
-  const isEarlyBlock = fact.kind === 'health' && fact.key === 'b' && 'limit' in listFieldsOf(scenario, 'a');
-  return isExcused(
-    'releasedRunIsSkippedEarly',
-    usesField(scenario, 'limit') && (isReportOf(fact, ...columns) || isEarlyBlock),
-  );
+  const countsAsSkipped = usesField(scenario, 'overlap') || hasStep(scenario, 'cancel');
+  const columns = ['pending', 'missed', ...(countsAsSkipped ? ['skipped'] : [])];
+  // Behind a skipped run, a run is skipped too, instead of waiting until it gives up.
+  const givesUp = 'give_up_after' in listFieldsOf(scenario, 'b');
+  const isOfBlock =
+    fact.kind === 'health' || (givesUp && (isReportOf(fact, 'failed', 'skipped') || isFailureAlert(fact)));
+  const isEarlyBlock = isOfBlock && fact.key === 'b' && 'limit' in listFieldsOf(scenario, 'a');
+  const isLimited = usesField(scenario, 'limit') && (isReportOf(fact, ...columns) || isEarlyBlock);
+  const isQueued = usesField(scenario, 'overlap', 'queue') && isReportOf(fact, 'pending', 'skipped');
+  return isExcused('releasedRunIsSkippedEarly', isLimited) || isExcused('queueSendsLatest', isQueued);
 }
 
 /** The fields that a task has at any time of the scenario. */
@@ -54,14 +58,20 @@ const listFieldsOf = (scenario: Scenario, key: Step['key']): object =>
     ...scenario.steps.flatMap((step) => (step.action === 'patch' && step.key === key ? step.fields : [])),
   );
 
-/** `skip` takes the oldest due time without a run. Under a limit, that of a plain task is overdue, but a linked one has a run. */
-const withoutSkipsOfBacklog = (scenario: Scenario): Scenario =>
-  isExcused('waitingRunNeedsStop', usesField(scenario, 'limit')) ? withoutSteps(scenario, 'skip') : scenario;
+/** Under a limit, a plain task has an overdue time where a linked one has a run. These steps treat the two differently. */
+function withoutStepsOnBacklog(scenario: Scenario): Scenario {
+  if (!usesField(scenario, 'limit')) return scenario;
+  const actions: Step['action'][] = [];
+  if (isExcused('waitingRunNeedsStop')) actions.push('skip', 'stop');
+  if (isExcused('waitingRunSurvivesPause')) actions.push('pause', 'task-pause');
+  if (isExcused('overlapAppliesAtRelease', usesField(scenario, 'overlap'))) actions.push('run');
+  return withoutSteps(scenario, ...actions);
+}
 
 /** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
 const doneUpstream: Law<'once' | 'daily'> = {
   choices: fc.constantFrom('once', 'daily'),
-  narrow: (scenario) => withoutSkipsOfBacklog(withoutBackfills(scenario)),
+  narrow: (scenario) => withoutStepsOnBacklog(withoutBackfills(scenario)),
   async check(trial, frequency) {
     trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
     trial.excuseIf('deadlineOfEachMissedRun', catchesUp(trial.scenario) && usesField(trial.scenario, 'start_within'));
@@ -97,7 +107,7 @@ function toTwins(scenario: Scenario): Scenario {
   const unshared: Step['action'][] = ['reschedule'];
   if (isExcused('endedUpstreamIsRefused', 'ends_at' in fields)) unshared.push('put', 'restore');
   if (isExcused('skippedUpstreamBlocks', mayBeBlocked(scenario))) unshared.push('stop');
-  const { steps } = withoutSkipsOfBacklog(withoutBackfills(withoutSteps(scenario, ...unshared)));
+  const { steps } = withoutStepsOnBacklog(withoutBackfills(withoutSteps(scenario, ...unshared)));
   const keepsTwins = (step: Step): boolean =>
     step.action !== 'patch' ||
     Object.keys(pickFields(step.fields, [...SCHEDULE_FIELDS, 'misfire', 'misfire_max'])).length === 0;
