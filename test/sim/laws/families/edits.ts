@@ -61,6 +61,13 @@ const HARMLESS_UPDATES = {
 
 const SAME_EDITS = { ...REPEATED_WRITES, ...HARMLESS_UPDATES };
 
+const isPutOfDependent = ({ kind, text }: Fact): boolean => kind === 'write' && text.startsWith(`PUT ${pathOf('b')} `);
+
+/** After an update, a PUT of the first definition is an edit. Only an unchanged one passes behind an ended upstream task. */
+const isRefusedEdit: Excuse = (fact, all) =>
+  isExcused('endedUpstreamIsRefused', isPutOfDependent(fact)) &&
+  all.some((one) => isPutOfDependent(one) && one.text.endsWith('schedule_refused'));
+
 /** An edit that says the same changes nothing. */
 const sameEdit: Law<keyof typeof SAME_EDITS> = {
   choices: fc.constantFrom(...namesOf(SAME_EDITS)),
@@ -69,7 +76,9 @@ const sameEdit: Law<keyof typeof SAME_EDITS> = {
       { betweenSteps: SAME_EDITS[edit] },
       (fact, all) =>
         edit in HARMLESS_UPDATES &&
-        (isRearmedAlert(fact) || isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all))),
+        (isRearmedAlert(fact) ||
+          isRefusedEdit(fact, all) ||
+          isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all))),
     ),
 };
 
