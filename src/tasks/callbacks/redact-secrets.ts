@@ -72,7 +72,7 @@ export function maskValues(text: string, values: readonly string[], phrases: rea
   };
   const unescaped = decodeEscapes(text);
   const folded = { raw: foldCase(text), unescaped: foldCase(unescaped.text) };
-  for (const phrase of phrases.flatMap(unescapedFormsOf))
+  for (const phrase of new Set([...phrases, ...phrases.map(collapseSpaces)].flatMap(unescapedFormsOf)))
     search(folded.unescaped, foldCase(phrase), unescaped.unfinishedAt, (from, end, isTruncated) => {
       if (!isTruncated) mark(unescaped.from[from], unescaped.to[end - 1]);
     });

@@ -364,9 +364,10 @@ randomizedTest('no cut shows four characters of a secret in an excerpt, an alert
 
 test('a literal token with spaces is masked although an HTML page collapses them', async (t) => {
   const read = await openReader(t);
-  for (const spaces of ['  ', '\t', '\r\n', ' \n ']) {
-    const token = `QJQJQ${spaces}JJQQJ`;
-    const url = `https://shop.example/?token=${encodeURIComponent(token)}`;
+  const tokens = ['  ', '\t', '\r\n', ' \n '].map((spaces) => `QJQJQ${spaces}JJQQJ`);
+  // Plain words are masked only as a whole.
+  for (const token of [...tokens, 'open  sesame']) {
+    const url = `https://shop.example/?q=${encodeURIComponent(token)}`;
     const page = { body: `<p>Invalid token ${token} in the query</p>`, headers: HTML };
     const literal = await read(page);
     for (const text of [alertOf(literal, page, url), await readMasked(literal, url)])
