@@ -239,11 +239,13 @@ describe('the dashboard, full checks', () => {
       .waitFor();
     await assertAccessible(page, 'missed due times');
     const change = (action: string) => fetch(`${restarted.url}/v1/tasks/key:frequent/${action}`, { method: 'POST' });
-    await change('pause');
+    // The list offers no backfill for a paused task, so the pause must come after the click.
+    await page.route('**/backfill', (route) => change('pause').then(() => route.continue()), { times: 1 });
     await page.getByRole('button', { name: 'Backfill all' }).click();
     await page.getByText('the task is paused, so the backfill would be refused').waitFor();
     await page.getByRole('button', { name: 'Cancel' }).click();
-    await change('resume');
+    assert.ok((await change('resume')).ok);
+    await page.reload();
     await page.getByRole('button', { name: 'Backfill all' }).click();
     await page.getByRole('button', { name: /^Backfill \d+ runs?$/ }).click();
     await page.getByText(/^[1-9]\d* runs? queued\.$/).waitFor();
