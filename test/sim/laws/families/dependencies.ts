@@ -17,6 +17,7 @@ import {
   type Scenario,
   type Step,
   usesField,
+  withFieldsOf,
   withoutSteps,
 } from '../scenario.ts';
 import { pathOf } from '../world/api.ts';
@@ -47,7 +48,9 @@ function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
     fact.kind === 'health' || (givesUp && (isReportOf(fact, 'failed', 'skipped') || isFailureAlert(fact)));
   const isEarlyBlock = isOfBlock && fact.key === 'b' && 'limit' in listFieldsOf(scenario, 'a');
   const isLimited = usesField(scenario, 'limit') && (isReportOf(fact, ...columns) || isEarlyBlock);
-  const isQueued = usesField(scenario, 'overlap', 'queue') && isReportOf(fact, 'pending', 'skipped');
+  const isQueued =
+    usesField(fact.key === 'a' ? withFieldsOf(scenario, 'a') : scenario, 'overlap', 'queue') &&
+    isReportOf(fact, 'pending', 'skipped');
   return isExcused('releasedRunIsSkippedEarly', isLimited) || isExcused('queueSendsLatest', isQueued);
 }
 
@@ -60,12 +63,13 @@ const listFieldsOf = (scenario: Scenario, key: Step['key']): object =>
 
 /** Under a limit, a plain task has an overdue time where a linked one has a run. These steps treat the two differently. */
 function withoutStepsOnBacklog(scenario: Scenario): Scenario {
-  if (!usesField(scenario, 'limit')) return scenario;
   const actions: Step['action'][] = [];
   if (isExcused('waitingRunNeedsStop')) actions.push('skip', 'stop');
   if (isExcused('waitingRunSurvivesPause')) actions.push('pause', 'task-pause');
   if (isExcused('overlapAppliesAtRelease', usesField(scenario, 'overlap'))) actions.push('run');
-  return withoutSteps(scenario, ...actions);
+  const isOnBacklog = ({ action, key }: Step): boolean =>
+    actions.includes(action) && usesField(withFieldsOf(scenario, key), 'limit');
+  return { ...scenario, steps: scenario.steps.filter((step) => !isOnBacklog(step)) };
 }
 
 /** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
@@ -107,17 +111,17 @@ function toTwins(scenario: Scenario): Scenario {
   const unshared: Step['action'][] = ['reschedule'];
   if (isExcused('endedUpstreamIsRefused', 'ends_at' in fields)) unshared.push('put', 'restore');
   if (isExcused('skippedUpstreamBlocks', mayBeBlocked(scenario))) unshared.push('stop');
-  const { steps } = withoutStepsOnBacklog(withoutBackfills(withoutSteps(scenario, ...unshared)));
+  const { steps } = withoutBackfills(withoutSteps(scenario, ...unshared));
   const keepsTwins = (step: Step): boolean =>
     step.action !== 'patch' ||
     Object.keys(pickFields(step.fields, [...SCHEDULE_FIELDS, 'misfire', 'misfire_max'])).length === 0;
-  return {
+  return withoutStepsOnBacklog({
     ...scenario,
     cadence: isExcused('intervalFromCreation', scenario.cadence === 'interval') ? 'hourly' : scenario.cadence,
     a: { ...PLAIN_TASK, fields: shared },
     b: { ...plan, fields, schedule: 'same' },
     steps: onTask('b', steps.filter(keepsTwins)),
-  };
+  });
 }
 
 /** A task that inherits its schedule from a task that always succeeds behaves like one that has this schedule itself. */

@@ -11,7 +11,7 @@ import { type Excuse, type Fact, failsUnderLimit, isFailureAlert, isReportOf } f
 import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
-import { hasStep, usesField } from '../scenario.ts';
+import { hasStep, type Scenario, usesField } from '../scenario.ts';
 import { type Definition, isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import { APP } from '../world/worker.ts';
@@ -64,9 +64,12 @@ const SAME_EDITS = { ...REPEATED_WRITES, ...HARMLESS_UPDATES };
 const isPutOfDependent = ({ kind, text }: Fact): boolean => kind === 'write' && text.startsWith(`PUT ${pathOf('b')} `);
 
 /** After an update, a PUT of the first definition is an edit. Only an unchanged one passes behind an ended upstream task. */
-const isRefusedEdit: Excuse = (fact, all) =>
-  isExcused('endedUpstreamIsRefused', isPutOfDependent(fact)) &&
-  all.some((one) => isPutOfDependent(one) && one.text.endsWith('schedule_refused'));
+function isRefusedEdit(scenario: Scenario, fact: Fact, all: readonly Fact[]): boolean {
+  const mayEnd = hasStep(scenario, 'cancel') || usesField(scenario, 'max_runs') || usesField(scenario, 'ends_at');
+  const refused = fact.text.replace(/: ok$/, ': schedule_refused');
+  const isRefused = refused.endsWith(': schedule_refused') && all.some(({ text }) => text === refused);
+  return isExcused('endedUpstreamIsRefused', mayEnd && isPutOfDependent(fact) && isRefused);
+}
 
 /** An edit that says the same changes nothing. */
 const sameEdit: Law<keyof typeof SAME_EDITS> = {
@@ -77,7 +80,7 @@ const sameEdit: Law<keyof typeof SAME_EDITS> = {
       (fact, all) =>
         edit in HARMLESS_UPDATES &&
         (isRearmedAlert(fact) ||
-          isRefusedEdit(fact, all) ||
+          isRefusedEdit(trial.scenario, fact, all) ||
           isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all))),
     ),
 };

@@ -55,7 +55,8 @@ const applyUnchanged: Law<{ endsEarly: boolean }> = {
 /** What `xcron export` prints can be applied where none of its tasks exist. */
 const exportApplies: Law = {
   check: (trial) =>
-    trial.play({}, async ({ world }) => {
+    trial.play({}, async (play) => {
+      const { world } = play;
       // The copy's first run can be after its end.
       trial.excuseIf(
         'intervalFromCreation',
@@ -65,7 +66,9 @@ const exportApplies: Law = {
       assert.ok(exported.code === 0, `export exits with ${exported.code}: ${exported.err}`);
       if (JSON.parse(exported.out).tasks.length === 0) return;
       const { code, err } = await applyFile(world, exported.out, ['--namespace', 'copy']);
-      trial.excuseIf('futureEndNeedsDueTime', err.includes('never fires with this ends_at'));
+      const tasks = await Promise.all(play.keys.map((key) => play.readTask(key)));
+      const hasFutureEnd = tasks.some((task) => Date.parse(task?.ends_at ?? '') > world.nowMs);
+      trial.excuseIf('futureEndNeedsDueTime', hasFutureEnd && err.includes('never fires with this ends_at'));
       assert.ok(code === 0, `apply refuses the export: ${err}\nexport said: ${exported.err}`);
     }),
 };
