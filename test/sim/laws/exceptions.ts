@@ -113,6 +113,11 @@ export const EXCEPTIONS = {
     quote: '| Pause a dependent task | Its waiting runs stay until you resume it.',
   },
   overlapAppliesAtRelease: { page: 'dependencies.md', quote: '| `overlap` | At 02:40 |' },
+  expiryAtTurn: {
+    page: 'schedules.md',
+    quote: 'the run may fail only when it gets its turn. If a later run displaces it first, it causes no alert.',
+  },
+  queueExtendsStartDeadline: { page: 'schedules.md', quote: 'Time spent waiting for `overlap: queue` does not count.' },
   futureEndNeedsDueTime: {
     page: 'tasks.md',
     quote: 'a new task without a due time before its future `ends_at` is invalid, even if it comes from an export.',

@@ -78,6 +78,14 @@ export function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boo
   return hasFailed && usesField(scenario, 'limit');
 }
 
+/** An edit or a release can end a run at its start deadline, or displace it, before it gets its turn under a limit. */
+export function isExpiryUnderLimit(scenario: Scenario, fact: Fact): boolean {
+  const own = withFieldsOf(scenario, fact.key);
+  const isOfExpiry =
+    fact.kind === 'health' || fact.kind === 'alert' || isReportOf(fact, 'failed', 'skipped', 'missed', 'pending');
+  return isExcused('expiryAtTurn', isOfExpiry && usesField(own, 'limit') && usesField(own, 'start_within'));
+}
+
 /** `replace` cancels each missed run when the next one starts. A few milliseconds decide whether it was sent before. */
 export function isReplacedMisfire(scenario: Scenario): Excuse {
   const replacesMisfires = (own: Scenario): boolean => catchesUp(own) && usesField(own, 'overlap', 'replace');

@@ -76,8 +76,10 @@ const trialApart: Law<TrialChoice> = {
     // `stop` acts on the newest run, which would be that of a trial.
     const unstopped = withoutSteps(withDependent(scenario), 'stop');
     const unlimited = isExcused('manualRunUsesLimit') ? withoutFields(unstopped, 'limit') : unstopped;
+    if (!waitsForTrial(scenario)) return unlimited;
     // A trial that times out is retried for hours.
-    return waitsForTrial(scenario) ? withoutFields(unlimited, 'timeout') : unlimited;
+    const untimed = withoutFields(unlimited, 'timeout');
+    return isExcused('queueExtendsStartDeadline') ? withoutFields(untimed, 'start_within') : untimed;
   },
   async check(trial, { first, target, meetsDueTime }) {
     const requestsMs: number[] = [];

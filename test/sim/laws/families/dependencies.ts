@@ -5,7 +5,14 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts, type Fact, failsUnderLimit, isFailureAlert, isReportOf } from '../facts.ts';
+import {
+  assertSameFacts,
+  type Fact,
+  failsUnderLimit,
+  isExpiryUnderLimit,
+  isFailureAlert,
+  isReportOf,
+} from '../facts.ts';
 import { omitFields, pickFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
@@ -51,7 +58,11 @@ function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
   const isQueued =
     usesField(fact.key === 'a' ? withFieldsOf(scenario, 'a') : scenario, 'overlap', 'queue') &&
     isReportOf(fact, 'pending', 'skipped');
-  return isExcused('releasedRunIsSkippedEarly', isLimited) || isExcused('queueSendsLatest', isQueued);
+  return (
+    isExcused('releasedRunIsSkippedEarly', isLimited) ||
+    isExcused('queueSendsLatest', isQueued) ||
+    isExpiryUnderLimit(scenario, fact)
+  );
 }
 
 /** The fields that a task has at any time of the scenario. */

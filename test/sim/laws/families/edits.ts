@@ -7,7 +7,7 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Calendar, Task } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
-import { type Excuse, type Fact, failsUnderLimit, isFailureAlert, isReportOf } from '../facts.ts';
+import { type Excuse, type Fact, failsUnderLimit, isExpiryUnderLimit, isFailureAlert, isReportOf } from '../facts.ts';
 import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
@@ -80,6 +80,7 @@ const sameEdit: Law<keyof typeof SAME_EDITS> = {
       (fact, all) =>
         edit in HARMLESS_UPDATES &&
         (isRearmedAlert(fact) ||
+          isExpiryUnderLimit(trial.scenario, fact) ||
           isRefusedEdit(trial.scenario, fact, all) ||
           isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all))),
     ),
@@ -117,7 +118,11 @@ const editUndone: Law<Fields> = {
       isExcused('changeExcludesPendingRun', movesPendingRun && isReportOf(fact, 'due', 'skipped'));
     return trial.assertNoEffect(
       { betweenSteps },
-      (fact) => isRearmedAlert(fact) || isSettledBacklog(fact) || isExcludedRun(fact),
+      (fact) =>
+        isRearmedAlert(fact) ||
+        isSettledBacklog(fact) ||
+        isExcludedRun(fact) ||
+        isExpiryUnderLimit(trial.scenario, fact),
     );
   },
 };
