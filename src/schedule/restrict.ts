@@ -32,7 +32,8 @@ export function applyRestrictions(schedule: Schedule, context: ScheduleParseCont
       ? // The first interval ends when it starts.
         { ...schedule, anchorMs: requested.startsAtMs - schedule.everyMs, within }
       : { ...schedule, within };
-  if (nextFireMs(inlineCalendars(restricted, context.calendars), context.nowMs) !== null) return ok(restricted);
+  if (context.mayHaveEnded || nextFireMs(inlineCalendars(restricted, context.calendars), context.nowMs) !== null)
+    return ok(restricted);
   // Jitter delays fires but never prevents one.
   const parts = given.flatMap(([, part]) => (part === 'jitter' ? [] : [part])).join(' and ');
   const message = `The schedule never fires with this ${parts}.`;

@@ -173,6 +173,8 @@ export interface ScheduleParseContext {
   readonly calendars?: Calendars;
   /** The schedule that this one replaces. */
   readonly previous?: Schedule | undefined;
+  /** Accepts restrictions that leave no fire, so that the schedule can be compared with a stored one. */
+  readonly mayHaveEnded?: boolean | undefined;
 }
 
 /** The restrictions as the client sent them, before time zone and seed are added. */

@@ -39,14 +39,9 @@ export function previousRunCount(draft: TaskDraft, purged: PurgedTaskRuns | null
 /** A placeholder id that is lower than the id of any real task. */
 const NO_TASK_ID = '1' as TaskId;
 
-/** Parses the schedule as if it had not started yet, because a schedule that has ended would be rejected. */
 function parseIgnoringEnd(draft: TaskDraft, purged: PurgedTaskRuns | null, context: DecisionContext) {
-  const parseContext = draft.endsAtMs == null ? context : { ...context, nowMs: 0 };
-  const parsed = parseDraftSchedule(
-    draft,
-    purged === null ? NO_TASK_ID : getSeed(purged.schedule, purged.taskId),
-    parseContext,
-  );
+  const seed = purged === null ? NO_TASK_ID : getSeed(purged.schedule, purged.taskId);
+  const parsed = parseDraftSchedule(draft, seed, { ...context, mayHaveEnded: true });
   return parsed.ok && purged !== null ? ok(carryOverScheduleState(purged.schedule, parsed.value)) : parsed;
 }
 

@@ -106,6 +106,20 @@ const SCENARIOS: Readonly<Record<string, (served: ServedCluster) => Promise<void
     assert.deepEqual(resultOf(await put(served, monthly)), [200, 'unchanged', true]);
     assertProblem(await put(served, monthly, {}, '/v1/tasks/key:new'), 'schedule_refused');
   },
+  async 'a put stays unchanged after new holidays have removed every run, also once the task is purged'(served) {
+    const setHolidays = (days: readonly string[]) => served.request('PUT', '/v1/calendars/office', { json: days });
+    const period = { starts_at: '2027-01-20T00:00:00Z', ends_at: '2027-01-22T00:00:00Z' };
+    const sale = { schedule: '0 10 * * *', except: ['office'], ...period };
+    await setHolidays(['2027-12-24']);
+    await put(served, sale);
+    await setHolidays(['2027-01-20', '2027-01-21']);
+    await served.loseLeader();
+    assert.deepEqual(resultOf(await put(served, sale)), [200, 'unchanged', undefined]);
+    assertProblem(await put(served, { ...sale, schedule: '0 11 * * *' }), 'schedule_refused');
+    await advanceUntilPurged(served, 12);
+    assert.deepEqual(resultOf(await put(served, sale)), [200, 'unchanged', true]);
+    assertProblem(await put(served, sale, {}, '/v1/tasks/key:new'), 'schedule_refused');
+  },
   async 'the same key in two namespaces identifies two tasks'(served) {
     const putFor = (team: string) =>
       put(served, { schedule: TEN, name: team }, {}, `/v1/namespaces/${team}/tasks/key:cleanup`);

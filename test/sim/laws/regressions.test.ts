@@ -52,6 +52,16 @@ const CASES: Record<string, Case> = {
     choice: { endsEarly: true },
     scenario: { ...BASE, b: { ...PLAIN_TASK, schedule: 'inherited' } },
   },
+  'a file still applies when a new holiday has removed every run of its task': {
+    law: 'apply-unchanged',
+    choice: { endsEarly: false },
+    scenario: {
+      ...BASE,
+      startDate: '2027-03-26',
+      a: { ...PLAIN_TASK, fields: { ends_at: '+9.7p', except: ['office'] } },
+      steps: [{ action: 'add-holiday', key: 'a', afterPeriods: 0.13 }],
+    },
+  },
   'a limit that is never reached does not shorten the timeout': {
     law: 'unreached-limit',
     choice: 'named-rate',
