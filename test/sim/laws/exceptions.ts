@@ -64,6 +64,11 @@ export const EXCEPTIONS = {
     page: 'schedules.md',
     quote: 'A run waits for a target that is down only until the next run is due.',
   },
+  overlapEndsWaitingRuns: {
+    page: 'schedules.md',
+    quote: 'To keep every run waiting, set `misfire: all` with `overlap: allow`.',
+  },
+  pacedIntervalsGrow: { page: 'failures.md', quote: 'their intervals grow from seconds to hours' },
   dryBackfillWarns: { page: 'http-api.md', quote: 'a dry run also warns if the task is paused or cancelled.' },
   intervalAnchor: { page: 'schedules.md', quote: "An interval counts from the task's `starts_at`." },
   intervalFromCreation: {

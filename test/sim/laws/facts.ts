@@ -19,6 +19,8 @@ export interface Fact {
   readonly atMs?: number;
   /** Only for a call. */
   readonly nominalAtMs?: number;
+  /** Only for the retry of a request that got no response: the time since the first such request of its run. */
+  readonly pacedForMs?: number;
 }
 
 /** Whether an exception covers a fact. `all` has the facts of both worlds. */
@@ -26,6 +28,8 @@ export type Excuse = (fact: Fact, all: readonly Fact[]) => boolean;
 
 /** A variation can delay a run by an election or a few turns. Every policy acts on a larger scale. */
 const TOLERANCE_MS = 15_000;
+/** A paced interval is proportional to the age of the run, so it multiplies a small delay of an early retry. */
+const PACED_TOLERANCE_SHARE = 0.05;
 /** Calls that start within this time of each other can end in either order. */
 const RACE_MS = 100;
 const LISTED_DIFFERENCES_MAX = 5;
@@ -36,7 +40,9 @@ export async function collectFacts(play: Play): Promise<Fact[]> {
   const facts: Fact[] = play.writes.map((text) => ({ kind: 'write', key: '', text }));
   for (const { key, nominalAt, status, atMs } of calls) {
     const text = `for ${nominalAt}: ${status ?? 'no response'}`;
-    facts.push({ kind: 'call', key, text, atMs, nominalAtMs: Date.parse(nominalAt) });
+    const unanswered = calls.find((call) => call.key === key && call.nominalAt === nominalAt && call.status === null);
+    const pacedForMs = Math.max(0, atMs - (unanswered?.atMs ?? atMs));
+    facts.push({ kind: 'call', key, text, atMs, nominalAtMs: Date.parse(nominalAt), pacedForMs });
   }
   for (const { atMs, body } of alerts)
     facts.push({ kind: 'alert', key: body.task?.key ?? '', text: formatAlert(body), atMs });
@@ -103,11 +109,14 @@ export function isReplacedMisfire(scenario: Scenario): Excuse {
 const formatFact = ({ kind, key, text, atMs }: Fact): string =>
   [kind, key, text, atMs === undefined ? '' : `at ${toTimestamp(atMs)}`].filter((part) => part !== '').join(' ');
 
+const toleranceMsOf = ({ pacedForMs = 0 }: Fact): number =>
+  isExcused('pacedIntervalsGrow') ? Math.max(TOLERANCE_MS, pacedForMs * PACED_TOLERANCE_SHARE) : TOLERANCE_MS;
+
 const isSameFact = (one: Fact, other: Fact): boolean =>
   one.kind === other.kind &&
   one.key === other.key &&
   one.text === other.text &&
-  Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= TOLERANCE_MS;
+  Math.abs((one.atMs ?? 0) - (other.atMs ?? 0)) <= toleranceMsOf(one);
 
 /** Whether one run of the task has failed while another one succeeded, in the period that ends at `untilMs`. */
 function hasRace(key: string, all: readonly Fact[], fromMs: number, untilMs: number): boolean {

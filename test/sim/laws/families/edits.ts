@@ -104,6 +104,8 @@ const editUndone: Law<Fields> = {
       if (isExcused('deadlineAppliesAtOnce', name === 'give_up_after' && hasLateRun)) return;
       if (isExcused('startDeadlineAppliesAtOnce', name === 'start_within' && hasLateRun)) return;
       if (isExcused('limitAppliesAtOnce', name === 'limit' && task.limit !== null && hasLateRun)) return;
+      const keepsFailedRuns = task.misfire === 'all' && task.health === 'failing' && hasLateRun;
+      if (isExcused('overlapEndsWaitingRuns', name === 'overlap' && keepsFailedRuns)) return;
       const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
       // `timeout` alone does not say whether it was automatic.
       const undo = pickFields(definitionOf(task), name === 'timeout' ? [name, 'automatic_timeout'] : [name]);
