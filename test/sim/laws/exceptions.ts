@@ -141,6 +141,11 @@ export const EXCEPTIONS = {
     page: 'known-issues.md',
     quote: 'The run could not reach its target, and `overlap: replace` cancelled it',
   },
+  unlistedRunOfPausedTask: { page: 'known-issues.md', quote: 'An overdue run of a paused task is not listed' },
+  missingUpstreamHasGrace: {
+    page: 'dependencies.md',
+    quote: 'Fails its runs with `upstream_missing` after ten seconds, until a new task has the key',
+  },
   timeoutIsLease: {
     page: 'workers.md',
     quote: 'A job of 20 minutes therefore needs no setting.',

@@ -28,8 +28,8 @@ export type Excuse = (fact: Fact, all: readonly Fact[]) => boolean;
 
 /** A variation can delay a run by an election or a few turns. Every policy acts on a larger scale. */
 const TOLERANCE_MS = 15_000;
-/** A paced interval is proportional to the age of the run, so it multiplies a small delay of an early retry. */
-const PACED_TOLERANCE_SHARE = 0.05;
+/** Pacing starts after about a minute, and its intervals grow with the run's age. So does a tolerated delay before it. */
+const PACED_TOLERANCE_SHARE = 0.2;
 /** Calls that start within this time of each other can end in either order. */
 const RACE_MS = 100;
 const LISTED_DIFFERENCES_MAX = 5;

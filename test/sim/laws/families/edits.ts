@@ -24,6 +24,12 @@ const isRearmedAlert = (fact: Fact): boolean => isExcused('updateRearmsAlert', i
 
 const hasOverdueTime = (play: Play, task: Task): boolean => Date.parse(task.next_at ?? '') <= play.world.nowMs;
 
+/** An update restarts the wait for a missing upstream task. Jitter can put a step that revives it into that wait. */
+async function restartsUpstreamGrace(play: Play, key: string): Promise<boolean> {
+  const mayMeetStep = key === 'b' && usesField(play.scenario, 'jitter');
+  return isExcused('missingUpstreamHasGrace', mayMeetStep && !isActive(await play.readTask('a')));
+}
+
 /** These writes must not count as an update at all. */
 const REPEATED_WRITES = {
   'put-what-was-read': forActiveTasks(async (play, key, task) =>
@@ -106,6 +112,7 @@ const editUndone: Law<Fields> = {
       if (isExcused('limitAppliesAtOnce', name === 'limit' && task.limit !== null && hasLateRun)) return;
       const keepsFailedRuns = task.misfire === 'all' && task.health === 'failing' && hasLateRun;
       if (isExcused('overlapEndsWaitingRuns', name === 'overlap' && keepsFailedRuns)) return;
+      if (await restartsUpstreamGrace(play, key)) return;
       const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
       // `timeout` alone does not say whether it was automatic.
       const undo = pickFields(definitionOf(task), name === 'timeout' ? [name, 'automatic_timeout'] : [name]);

@@ -47,6 +47,8 @@ function listUnsuitableFields(scenario: Scenario, definition: Definition, key: K
   if (usesField(scenario, 'completion')) names.push('group_concurrency', 'success_if');
   if (definition.schedule === undefined) names.push(...SCHEDULE_FIELDS);
   if (isExcused('intervalAnchor', scenario.cadence === 'interval')) names.push('starts_at');
+  // `except` gives an interval a time zone, without which the node refuses a deadline at a time of day.
+  if (scenario.cadence === 'interval' && usesField(scenario, 'expect')) names.push('except');
   return names;
 }
 
