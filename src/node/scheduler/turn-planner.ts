@@ -58,7 +58,8 @@ export class TurnPlanner {
     let nextMs = earlier(Number.isFinite(targetsAtMs) ? targetsAtMs : null, queues.nextGateAtMs);
     for (const key of queues.blockedByLimits()) {
       const atMs = limits.nextTokenAtMs(key);
-      if (atMs !== null) nextMs = earlier(nextMs, Math.ceil(atMs - clock.monotonicMs() + nowMs));
+      // Round the delay first: a sum with the wall clock loses a tiny one, and turns would repeat until time passes.
+      if (atMs !== null) nextMs = earlier(nextMs, nowMs + Math.ceil(atMs - clock.monotonicMs()));
     }
     return nextMs;
   }

@@ -168,6 +168,23 @@ const CASES: Record<string, Case> = {
       a: { ...PLAIN_TASK, fields: { limit: 'slow', jitter: '2h' } },
     },
   },
+  'a node does not poll for a token that comes a fraction of a microsecond later': {
+    law: 'unreached-limit',
+    choice: 'named-rate',
+    scenario: {
+      startDate: '2027-03-12',
+      cadence: 'fiveMinutes',
+      a: { ...PLAIN_TASK, fields: { misfire: 'all' } },
+      b: { ...JOB, fields: { misfire: 'all', misfire_max: 1000 }, schedule: 'inherited' },
+      steps: [
+        { action: 'change-target', key: 'b', afterPeriods: 1.21, target: 'fails' },
+        { action: 'downtime', key: 'b', afterPeriods: 1.21 },
+        { action: 'task-pause', key: 'b', afterPeriods: 0.57 },
+        { action: 'wait', key: 'a', afterPeriods: 3.37 },
+        { action: 'job-pause', key: 'b', afterPeriods: 1.21 },
+      ],
+    },
+  },
   'a trial does not stand in for a night that has failed': {
     law: 'trial-apart',
     choice: { first: 'a', target: 'succeeds', meetsDueTime: false },

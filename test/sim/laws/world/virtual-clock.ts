@@ -2,8 +2,12 @@
  * The time of a world. It has two kinds of events: the node's timers, most of which only poll, and the events of the
  * targets. A skip may pass over the timers, which then fire late, but never over an event of a target.
  */
+import assert from 'node:assert/strict';
 import type { Clock, Timer } from '../../../../src/lib/base/clock.ts';
 import { createEventQueue } from '../../../../src/sim/event-queue.ts';
+
+/** More rounds at one instant mean that the node waits for a later time by polling. */
+const ROUNDS_MAX = 20_000;
 
 interface PendingTimer {
   readonly atMs: number;
@@ -59,7 +63,10 @@ export class VirtualClock implements Clock {
 
   /** Runs the turns and promises that need no time to pass. */
   async drain(): Promise<void> {
+    let rounds = 0;
     do {
+      rounds += 1;
+      assert.ok(rounds <= ROUNDS_MAX, `the node keeps taking turns at ${new Date(this.nowMs()).toISOString()}`);
       for (const run of this.#turns.splice(0)) run();
       await new Promise((resolve) => setImmediate(resolve));
     } while (this.#turns.length > 0);
