@@ -117,6 +117,10 @@ export const EXCEPTIONS = {
     page: 'dependencies.md',
     quote: '| Pause a dependent task | Its waiting runs stay until you resume it.',
   },
+  releasedRunSurvivesJobPause: {
+    page: 'dependencies.md',
+    quote: "a run that was released before the job's pause still starts first.",
+  },
   overlapAppliesAtRelease: { page: 'dependencies.md', quote: '| `overlap` | At 02:40 |' },
   expiryAtTurn: {
     page: 'schedules.md',

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts, collectFacts, type Fact } from '../facts.ts';
+import { assertSameFacts, collectFacts, type Fact, isReplacedMisfire } from '../facts.ts';
 import type { Law } from '../law.ts';
 import type { Play } from '../play.ts';
 import { hasStep, type Key, PLAIN_TASK, type Scenario, usesField, withoutFields, withoutSteps } from '../scenario.ts';
@@ -77,8 +77,8 @@ const trialApart: Law<TrialChoice> = {
     const unstopped = withoutSteps(withDependent(scenario), 'stop');
     const unlimited = isExcused('manualRunUsesLimit') ? withoutFields(unstopped, 'limit') : unstopped;
     if (!waitsForTrial(scenario)) return unlimited;
-    // A trial that times out is retried for hours.
-    const untimed = withoutFields(unlimited, 'timeout');
+    // A trial that times out is retried for hours. One whose report is lost stays open until its deadline.
+    const untimed = withoutFields(unlimited, 'timeout', ...(losesResponses(scenario) ? ['completion'] : []));
     return isExcused('queueExtendsStartDeadline') ? withoutFields(untimed, 'start_within') : untimed;
   },
   async check(trial, { first, target, meetsDueTime }) {
@@ -116,7 +116,12 @@ const trialApart: Law<TrialChoice> = {
     const isRetainedLonger = ({ kind, key }: Fact): boolean =>
       isExcused('retentionInBackground', kind === 'report' && hasStep(trial.scenario, 'retry')) &&
       !withoutTrials.some((fact) => fact.kind === 'state' && fact.key === key);
-    assertSameFacts(select(withoutTrials), select(withTrials), isRetainedLonger);
+    const isReplaced = isReplacedMisfire(trial.scenario);
+    assertSameFacts(
+      select(withoutTrials),
+      select(withTrials),
+      (fact, all) => isRetainedLonger(fact) || isReplaced(fact, all),
+    );
   },
 };
 

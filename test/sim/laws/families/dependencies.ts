@@ -49,6 +49,8 @@ const withoutBackfills = (scenario: Scenario): Scenario =>
 function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
   const countsAsSkipped = usesField(scenario, 'overlap') || hasStep(scenario, 'cancel');
   const columns = ['pending', 'missed', ...(countsAsSkipped ? ['skipped'] : [])];
+  // A skipped run does not count toward `max_runs`, so it frees another due time.
+  if (usesField(scenario, 'max_runs')) columns.push('due');
   // Behind a skipped run, a run is skipped too, instead of waiting until it gives up.
   const givesUp = 'give_up_after' in listFieldsOf(scenario, 'b');
   const isOfBlock =
@@ -77,6 +79,7 @@ function withoutStepsOnBacklog(scenario: Scenario): Scenario {
   const actions: Step['action'][] = [];
   if (isExcused('waitingRunNeedsStop')) actions.push('skip', 'stop');
   if (isExcused('waitingRunSurvivesPause')) actions.push('pause', 'task-pause');
+  if (isExcused('releasedRunSurvivesJobPause')) actions.push('job-pause');
   if (isExcused('overlapAppliesAtRelease', usesField(scenario, 'overlap'))) actions.push('run');
   const isOnBacklog = ({ action, key }: Step): boolean =>
     actions.includes(action) && usesField(withFieldsOf(scenario, key), 'limit');

@@ -119,8 +119,9 @@ const editUndone: Law<Fields> = {
       if (isAccepted(edit)) assertAccepted(await play.ask('PATCH', pathOf(key), undo), 'the undo');
     });
     // An edit can record at once that the older runs of a backlog will not be sent.
+    const columns = ['missed', 'pending', ...(usesField(trial.scenario, 'overlap') ? ['skipped'] : [])];
     const isSettledBacklog = (fact: Fact): boolean =>
-      isExcused('backlogSendsLatest', usesField(trial.scenario, 'limit') && isReportOf(fact, 'missed', 'pending'));
+      isExcused('backlogSendsLatest', usesField(trial.scenario, 'limit') && isReportOf(fact, ...columns));
     // Another zone gives a run that waits for its workday another nominal time, which the undo then drops.
     const movesPendingRun = name === 'timezone' && usesField(trial.scenario, 'otherwise');
     const isExcludedRun = (fact: Fact): boolean =>

@@ -3,7 +3,7 @@
  * scheduler, but the task's policies must select the same runs at the same times, with the same alerts.
  */
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts } from '../facts.ts';
+import { assertSameFacts, failsUnderLimit } from '../facts.ts';
 import type { Law } from '../law.ts';
 import {
   hasOverlappingMisfires,
@@ -61,6 +61,8 @@ const jobLikeCallback: Law = {
     // No worker is connected just after a start, so a retry from before the downtime waits for a target that is down.
     const hasFailed = asCallbacks.some(({ kind, text }) => kind === 'call' && text.endsWith(': 500'));
     trial.excuseIf('waitEndsAtNextRun', hasFailed && hasStep(trial.scenario, 'downtime'));
+    const retriesUnderLimit = hasStep(trial.scenario, 'retry') && failsUnderLimit(trial.scenario, asCallbacks);
+    trial.excuseIf('failingTaskGetsHalfOfLimit', retriesUnderLimit);
     assertSameFacts(asCallbacks, await trial.observe({}, toJobs(trial.scenario)));
   },
 };
