@@ -209,3 +209,25 @@ test('lists and bulk actions page through the tasks of one health state', async 
     healthy: 130,
   });
 });
+
+test('a dead letter stays resolved after retention has deleted the success that followed it', async (t) => {
+  const { clock, client, report, minutely, target } = await setUp(t);
+  const { id } = await client.create({ ...minutely('nightly'), schedule: '@daily', history: { age: '1h' } });
+  const runNextNight = async (status: number) => {
+    target.respond = () => status;
+    await clock.advance('1d');
+  };
+  await runNextNight(400);
+  assert.equal((await report()).tasks.failing, 1);
+  await runNextNight(204);
+  // Retention uses log time, which advances only with a new entry.
+  await client.create({ ...minutely('hourly'), schedule: '@hourly' });
+  const listStates = async () => (await Array.fromAsync(client.executions(id))).map(({ state }) => state);
+  for (let hours = 0; hours < 20 && (await listStates()).length > 1; hours += 1) await clock.advance('1h');
+  assert.deepEqual(await listStates(), ['failed']);
+  assert.equal((await report()).tasks.failing, 0);
+
+  await runNextNight(400);
+  const { health, health_since } = await client.get(id);
+  assert.deepEqual([health, health_since?.slice(0, 10)], ['failing', '2027-01-04']);
+});
