@@ -77,8 +77,8 @@ const trialApart: Law<TrialChoice> = {
     const unstopped = withoutSteps(withDependent(scenario), 'stop');
     const unlimited = isExcused('manualRunUsesLimit') ? withoutFields(unstopped, 'limit') : unstopped;
     if (!waitsForTrial(scenario)) return unlimited;
-    // A trial that times out is retried for hours. One whose report is lost stays open until its deadline.
-    const untimed = withoutFields(unlimited, 'timeout', ...(losesResponses(scenario) ? ['completion'] : []));
+    // A trial that times out or reports a failure is retried for hours. One whose report is lost stays open.
+    const untimed = withoutFields(unlimited, 'timeout', 'completion');
     return isExcused('queueExtendsStartDeadline') ? withoutFields(untimed, 'start_within') : untimed;
   },
   async check(trial, { first, target, meetsDueTime }) {

@@ -128,7 +128,8 @@ const editUndone: Law<Fields> = {
       isExcused('changeExcludesPendingRun', movesPendingRun && isReportOf(fact, 'due', 'skipped'));
     return trial.assertNoEffect(
       { betweenSteps },
-      (fact) =>
+      (fact, all) =>
+        isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all)) ||
         isRearmedAlert(fact) ||
         isSettledBacklog(fact) ||
         isExcludedRun(fact) ||
@@ -178,7 +179,10 @@ const roundTrip: Law<keyof typeof ROUND_TRIPS> = {
     // A task alerts only once, so a later hour also changes which of its failures alerts.
     const isRestartedHour: Excuse = (fact, all) =>
       isExcused('resumeRestartsHour', !isDowntime && isFailureAlert(fact) && all.some(isAlertAfterAnHour));
-    return trial.assertNoEffect({ betweenSteps: ROUND_TRIPS[trip] }, isRestartedHour);
+    return trial.assertNoEffect(
+      { betweenSteps: ROUND_TRIPS[trip] },
+      (fact, all) => isRestartedHour(fact, all) || (trip === 'task-pause' && isExpiryUnderLimit(scenario, fact)),
+    );
   },
 };
 
