@@ -6,6 +6,7 @@ import { expectAfterChange } from '../notifications/success-deadline.ts';
 import type { Task } from '../task.ts';
 import type { SchedulePlanner } from './due-times.ts';
 import { hasReachedMaxRuns } from './due-times.ts';
+import { jitterAdjustedStartMs } from './plan-due-time.ts';
 import { createReplanDecision } from './replan.ts';
 import { type ChangeContext, dropMovedBeforeCarried, listRestored, planScheduleChange } from './schedule-change.ts';
 
@@ -20,7 +21,8 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
   const isOverdue = firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner);
   const passed = dropMovedBeforeCarried(task, { nowMs, planner });
-  const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs };
+  const newAfterMs = Math.max(nowMs, jitterAdjustedStartMs(schedule, task.updatedAtMs, planner));
+  const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs, firstDueMs };
   const { consumed = { throughMs: 0 }, carried = [] } = task;
   const restored = listRestored(task, consumed, change);
   if (isOverdue && passed.length + restored.length === 0) return putOff ? createReplanDecision(task, firstDueMs) : null;

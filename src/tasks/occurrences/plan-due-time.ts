@@ -184,7 +184,7 @@ function consumePast({ plan }: ChangePlan, task: Task, schedule: Schedule, { now
  * Returns the time after which to search for the first due time of a new schedule. Jitter can delay a due time past
  * `nowMs` although it passed before the task got this schedule, and the returned time excludes such a due time.
  */
-function jitterAdjustedStartMs(schedule: Schedule, nowMs: number, planner: SchedulePlanner): number {
+export function jitterAdjustedStartMs(schedule: Schedule, nowMs: number, planner: SchedulePlanner): number {
   if (schedule.kind === 'once' || schedule.within?.jitter === undefined) return nowMs;
   const unjittered = removeJitter(schedule);
   const unjitteredMs = planner.nextFireMs(unjittered, nowMs);

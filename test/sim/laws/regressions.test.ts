@@ -185,6 +185,17 @@ const CASES: Record<string, Case> = {
       ],
     },
   },
+  'a calendar change adds no run from before the creation of a task with jitter': {
+    law: 'same-edit',
+    choice: 'distant-holiday',
+    scenario: {
+      startDate: '2027-03-26',
+      cadence: 'fiveMinutes',
+      a: PLAIN_TASK,
+      b: { ...PLAIN_TASK, fields: { except: ['office'], jitter: '2h' }, schedule: 'other' },
+      steps: [{ action: 'wait', key: 'b', afterPeriods: 0.13 }],
+    },
+  },
   'a trial does not stand in for a night that has failed': {
     law: 'trial-apart',
     choice: { first: 'a', target: 'succeeds', meetsDueTime: false },
