@@ -78,7 +78,8 @@ const trialApart: Law<TrialChoice> = {
     const unlimited = isExcused('manualRunUsesLimit') ? withoutFields(unstopped, 'limit') : unstopped;
     if (!waitsForTrial(scenario)) return unlimited;
     // A trial that times out or reports a failure is retried for hours. One whose report is lost stays open.
-    const untimed = withoutFields(unlimited, 'timeout', 'completion');
+    // Jitter can put a due time just before a pause, which skips the run if it waits for the trial.
+    const untimed = withoutFields(unlimited, 'timeout', 'completion', 'jitter');
     return isExcused('queueExtendsStartDeadline') ? withoutFields(untimed, 'start_within') : untimed;
   },
   async check(trial, { first, target, meetsDueTime }) {
