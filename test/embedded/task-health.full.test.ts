@@ -231,3 +231,18 @@ test('a dead letter stays resolved after retention has deleted the success that 
   const { health, health_since } = await client.get(id);
   assert.deepEqual([health, health_since?.slice(0, 10)], ['failing', '2027-01-04']);
 });
+
+test('the successful retry of an old dead letter does not resolve a newer failure', async (t) => {
+  const { clock, client, report, minutely, target } = await setUp(t);
+  const { id } = await client.create({ ...minutely('nightly'), schedule: '@daily' });
+  for (const status of [400, 204, 204, 204, 204, 400]) {
+    target.respond = () => status;
+    await clock.advance('1d');
+  }
+  assert.equal((await report()).tasks.failing, 1);
+  target.respond = () => 204;
+  await client.retry({ task_id: id, run: 1 });
+  await clock.advance('1m');
+  assert.equal((await client.execution(id, 1))?.state, 'succeeded');
+  assert.equal((await report()).tasks.failing, 1);
+});

@@ -22,7 +22,7 @@ export function getSeed(schedule: Schedule, taskId: string): string {
 }
 
 /** Returns undefined unless the schedule is an interval that counts from a time that its definition does not show. */
-const getImplicitAnchorMs = (schedule: Schedule): number | undefined =>
+export const getImplicitAnchorMs = (schedule: Schedule): number | undefined =>
   schedule.kind === 'every' && schedule.within?.startsAtMs === undefined ? schedule.anchorMs : undefined;
 
 /** Returns the state with which a new task continues this one. `isHashed` is set if its schedule has `H` or `~`. */

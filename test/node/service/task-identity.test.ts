@@ -120,6 +120,16 @@ const SCENARIOS: Readonly<Record<string, (served: ServedCluster) => Promise<void
     assert.deepEqual(resultOf(await put(served, sale)), [200, 'unchanged', true]);
     assertProblem(await put(served, sale, {}, '/v1/tasks/key:new'), 'schedule_refused');
   },
+  async 'a finished task refuses an end with a mistyped year'(served) {
+    const task = { schedule: '0 * * * *', max_runs: 1 };
+    await put(served, task);
+    await served.advanceTo(TEN_MS);
+    await served.loseLeader();
+    const mistyped = { ends_at: '2026-02-01T00:00:00Z' };
+    assertProblem(await served.request('PATCH', PATH, { json: mistyped }), 'schedule_refused');
+    assertProblem(await put(served, { ...task, ...mistyped }), 'schedule_refused');
+    assertProblem(await put(served, { schedule: '30 * * * *', ...mistyped }), 'schedule_refused');
+  },
   async 'the same key in two namespaces identifies two tasks'(served) {
     const putFor = (team: string) =>
       put(served, { schedule: TEN, name: team }, {}, `/v1/namespaces/${team}/tasks/key:cleanup`);
