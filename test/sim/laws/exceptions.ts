@@ -119,12 +119,12 @@ export const EXCEPTIONS = {
   },
   releasedRunSurvivesJobPause: {
     page: 'dependencies.md',
-    quote: "a run that was released before the job's pause still starts first.",
+    quote: 'If a run was already released and unsent, it starts after the resume, ahead of the newest run',
   },
   overlapAppliesAtRelease: { page: 'dependencies.md', quote: '| `overlap` | At 02:40 |' },
   expiryAtTurn: {
     page: 'schedules.md',
-    quote: 'the run may fail only when it gets its turn. If a later run displaces it first, it causes no alert.',
+    quote: 'If xcron skips it for a later run first, it causes no alert.',
   },
   queueExtendsStartDeadline: { page: 'schedules.md', quote: 'Time spent waiting for `overlap: queue` does not count.' },
   futureEndNeedsDueTime: {

@@ -11,7 +11,7 @@ import { type Excuse, type Fact, failsUnderLimit, isExpiryUnderLimit, isFailureA
 import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
-import { hasStep, type Scenario, usesField } from '../scenario.ts';
+import { hasStep, type Scenario, usesField, withFieldsOf } from '../scenario.ts';
 import { type Definition, isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import { APP } from '../world/worker.ts';
@@ -122,6 +122,14 @@ const editUndone: Law<Fields> = {
     const columns = ['missed', 'pending', ...(usesField(trial.scenario, 'overlap') ? ['skipped'] : [])];
     const isSettledBacklog = (fact: Fact): boolean =>
       isExcused('backlogSendsLatest', usesField(trial.scenario, 'limit') && isReportOf(fact, ...columns));
+    // Those runs then block the dependent task.
+    const isBlockedByBacklog = ({ kind, key }: Fact): boolean =>
+      isExcused(
+        'backlogSendsLatest',
+        kind === 'health' && key === 'b' && usesField(withFieldsOf(trial.scenario, 'a'), 'limit'),
+      );
+    const isOfAnotherTurn: Excuse = ({ kind }, all) =>
+      isExcused('failingTaskGetsHalfOfLimit', kind !== 'write' && failsUnderLimit(trial.scenario, all));
     // Another zone gives a run that waits for its workday another nominal time, which the undo then drops.
     const movesPendingRun = name === 'timezone' && usesField(trial.scenario, 'otherwise');
     const isExcludedRun = (fact: Fact): boolean =>
@@ -129,9 +137,10 @@ const editUndone: Law<Fields> = {
     return trial.assertNoEffect(
       { betweenSteps },
       (fact, all) =>
-        isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all)) ||
+        isOfAnotherTurn(fact, all) ||
         isRearmedAlert(fact) ||
         isSettledBacklog(fact) ||
+        isBlockedByBacklog(fact) ||
         isExcludedRun(fact) ||
         isExpiryUnderLimit(trial.scenario, fact),
     );
