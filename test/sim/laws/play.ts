@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import type { Execution, ListedTask, TaskReport } from '../../../src/client/responses.ts';
-import { FINISHED_TASK_RETENTION_MS } from '../../../src/tasks/limits.ts';
+import { DEAD_LETTER_RETENTION_MS, FINISHED_TASK_RETENTION_MS } from '../../../src/tasks/limits.ts';
 import { isExcused } from './exceptions.ts';
 import { CALENDARS, DISTANT_DATE, LIMITS } from './fields.ts';
 import { CADENCES, DAY_MS, isTaskAction, type Key, type Scenario, type Step } from './scenario.ts';
@@ -217,6 +217,8 @@ export class Play {
       case 'restore':
         return this.#write('POST', `${path}/${step.action}`);
       case 'retry':
+        // Two worlds need not agree on whether an expired dead letter is deleted yet.
+        if (isExcused('retentionInBackground', this.#slotAtMs - this.startMs > DEAD_LETTER_RETENTION_MS)) return;
         return this.#write('POST', '/v1/dead-letters/retry', { filter: { all: true } });
       case 'stop':
         return this.#stopNewestRun(key);
