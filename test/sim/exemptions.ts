@@ -82,7 +82,7 @@ export const EXEMPTIONS = {
     harnesses: ['edits'],
   },
   /** A run that became due while nothing was scheduled may be unlisted, if its task was paused or changed then. */
-  changeInGapHidesMissedRun: { symptom: 'A run due during a cluster pause is not listed', harnesses: ['owners'] },
+  changeInGapHidesMissedRun: { symptom: 'An overdue run of a paused task is not listed', harnesses: ['owners'] },
 
   // Clocks
 
