@@ -1,7 +1,9 @@
+import type { Execution, UpstreamRun } from '../execution.ts';
 import { STALL_ALERT_AFTER_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { mayAlertOnStall } from '../notifications/stalled-runs.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
+import type { Blocker } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import type { CheckedRun, FactsByKey } from './check-run.ts';
 import { describeBlockCause, listBlockers } from './upstream.ts';
@@ -29,12 +31,15 @@ export function findBlockedAlert(
   const { taskId, version, blocked, updatedAtMs, lastSuccessMs = 0, awaitingRuns = [] } = task;
   if (blocked === undefined || !mayAlertOnStall(task)) return null;
   const urlOf = ({ definition: { onFailure } }: TaskSummary) => (onFailure === undefined ? defaultUrl : onFailure.url);
-  const isReportedBy = (blocker: TaskSummary | undefined): boolean => {
-    if (blocker === undefined || urlOf(blocker) === null) return false;
-    const isBlockedItself = blocker.blocked !== undefined && blocker.state === 'scheduled';
-    // An update of the blocker, as during its repair, turns `failureTold` into `recoveryOwed`.
-    const hasAlerted = (blocker.failureTold ?? blocker.recoveryOwed) === true;
-    return isBlockedItself || (hasAlerted && urlOf(blocker) === urlOf(task));
+  const isReported = ({ key, cause }: Blocker, upstream: readonly UpstreamRun[]): boolean => {
+    const facts = factsByKey.get(key);
+    if (facts === undefined || urlOf(facts.task) === null) return false;
+    const { task: blocker, runs } = facts;
+    const matched = runs.find(({ run }) => run === upstream.find((one) => one.key === key)?.run);
+    // The blocker may have recovered while this task still waits for the run of the incident.
+    const wasBlocked = cause === 'blocked' && (matched?.endedAtMs ?? 0) >= blocked.sinceMs + STALL_ALERT_AFTER_MS;
+    const isBlocked = blocker.blocked !== undefined && blocker.state === 'scheduled';
+    return isBlocked || wasBlocked || (hasAlerted(blocker, matched) && urlOf(blocker) === urlOf(task));
   };
 
   for (const { run, upstream, missingKey, unknownKey } of checked) {
@@ -43,7 +48,7 @@ export function findBlockedAlert(
     // A block can start and skip its run at the same moment. The next run then stands for that one.
     const isSuccessor = !awaitingRuns.includes(blocked.run) && blocked.sinceMs >= run.scheduledAtMs;
     const blockers = [...listBlockers(upstream), ...(isSuccessor ? [{ key: blocked.key, cause: blocked.cause }] : [])];
-    const blocker = blockers.find(({ key }) => !isReportedBy(factsByKey.get(key)?.task));
+    const blocker = blockers.find((one) => !isReported(one, upstream));
     if (blocker === undefined) continue;
     const excerpt = `it runs after ${JSON.stringify(blocker.key)}, which ${describeBlockCause(blocker.cause)}`;
     const cause = { status: null, error: 'upstream', excerpt, upstream: blocker };
@@ -59,4 +64,12 @@ export function findBlockedAlert(
     return { atMs: Math.max(blocked.sinceMs, updatedAtMs, lastSuccessMs) + STALL_ALERT_AFTER_MS, run, decision };
   }
   return null;
+}
+
+/** A success clears the record of an alert. Without `alert_after`, each failure before that success was reported. */
+function hasAlerted(blocker: TaskSummary, matched: Execution | undefined): boolean {
+  const { failureTold, recoveryOwed, definition, lastSuccessMs = 0 } = blocker;
+  const hasRecovered = matched?.state === 'failed' && (matched.endedAtMs ?? Infinity) <= lastSuccessMs;
+  // An update of the blocker, as during its repair, turns `failureTold` into `recoveryOwed`.
+  return (failureTold ?? recoveryOwed) === true || (hasRecovered && (definition.alertAfter ?? 1) === 1);
 }

@@ -27,6 +27,9 @@ export class AlertChecker extends InvariantChecker {
   /** The tasks that have alerted since their last success or update. */
   readonly #alerted = new Set<ModelTask>();
   readonly #alertedAtMs = new Map<ModelTask, number>();
+  /** The execution IDs of the runs that have failed with an alert, or while an earlier alert stood. */
+  readonly #reportedRuns = new Set<string | undefined>();
+  readonly #unblockedAtMs = new Map<ModelTask, number>();
   /** An update, a resume and a success restart the hour. */
   readonly #changedAtMs = new Map<ModelTask, number>();
   /** The notifications that have not been delivered, with the task that each is about. */
@@ -48,6 +51,9 @@ export class AlertChecker extends InvariantChecker {
       this.#alerted.add(task);
       this.#alertedAtMs.set(task, this.world.nowMs);
     }
+    const failed = event.type === 'ExecutionFailed' ? task.runs.get(event.run) : undefined;
+    if (failed !== undefined && (this.#alerted.has(task) || this.#isTold(task)))
+      this.#reportedRuns.add(failed.executionId);
     if (event.type === 'ExecutionSucceeded' || event.type === 'TaskUpdated') this.#alerted.delete(task);
     if (['TaskUpdated', 'TaskResumed', 'ExecutionSucceeded'].includes(event.type))
       this.#changedAtMs.set(task, decision.atMs);
@@ -57,8 +63,9 @@ export class AlertChecker extends InvariantChecker {
 
   #onChecked(task: ModelTask, { run, upstream }: UpstreamChecked, atMs: number): void {
     if (task.runs.get(run)?.trigger !== 'schedule') return;
-    if (upstream.every(({ state }) => state === 'succeeded')) this.#blocks.delete(task);
-    else if (upstream.some((one) => isBad(one) || one.isPaused || one.isBlocked)) this.#markBlocked(task, atMs);
+    if (upstream.some((one) => isBad(one) || one.isPaused || one.isBlocked)) this.#markBlocked(task, atMs);
+    else if (upstream.every(({ state }) => state === 'succeeded') && this.#blocks.delete(task))
+      this.#unblockedAtMs.set(task, atMs);
   }
 
   #markBlocked(task: ModelTask, atMs: number): Block {
@@ -138,7 +145,14 @@ export class AlertChecker extends InvariantChecker {
       blocker.state === 'scheduled' && blocker.definition.after !== undefined && this.#blocks.has(blocker);
     // The blocker's alert stands until it succeeds, even if it is updated.
     const hasAlerted = this.#isTold(blocker) || this.world.committed.task(blocker.taskId)?.recoveryOwed === true;
-    return isBlocked || (hasAlerted && urlOf(blocker) === urlOf(task));
+    // A blocker that has recovered since has still reported the run for which the task waits.
+    const awaited = listGatedRuns(task).flatMap(({ recorded }) =>
+      recorded.filter(({ taskId }) => taskId === blocker.taskId),
+    );
+    const hourEndMs = (this.#blocks.get(task)?.earliestMs ?? Infinity) + HOUR_MS;
+    const wasBlocked = awaited.some((one) => one.isBlocked) && (this.#unblockedAtMs.get(blocker) ?? 0) >= hourEndMs;
+    const hadAlerted = awaited.some(({ executionId }) => this.#reportedRuns.has(executionId));
+    return isBlocked || wasBlocked || ((hasAlerted || hadAlerted) && urlOf(blocker) === urlOf(task));
   }
 }
 
