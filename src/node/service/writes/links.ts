@@ -8,7 +8,7 @@ import { type DecisionContext, definitionToDraft } from '../../../tasks/decide/d
 import { planPut } from '../../../tasks/decide/put.ts';
 import { ANCESTORS_MAX } from '../../../tasks/limits.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
-import { getNamespacedKey, toNamespacedKey } from '../../../tasks/namespaced-key.ts';
+import { getNamespacedKey, type NamespacedKey, toNamespacedKey } from '../../../tasks/namespaced-key.ts';
 import { hasReachedMaxRuns } from '../../../tasks/occurrences/due-times.ts';
 import { isSameSchedule } from '../../../tasks/occurrences/same-schedule.ts';
 import type { Task } from '../../../tasks/task.ts';
@@ -180,9 +180,13 @@ export async function addInheritedUpdates(
 
   const decisions = [decision];
   let chars = JSON.stringify(decision).length;
-  for (const { taskId } of [...(heirs?.take(INHERITED_UPDATES_MAX) ?? [])]) {
-    const task = await projection.readTask(taskId);
-    const update = task?.finishedAtMs === null ? decideInheritSchedule(task, definition.schedule, context) : null;
+  // A finished task passes nothing on, because a new task may have its key.
+  const sources = new Set<NamespacedKey | null | undefined>([key]);
+  for (const heir of [...(heirs?.take(INHERITED_UPDATES_MAX) ?? [])]) {
+    const task = sources.has(heir.after[0]) ? await projection.readTask(heir.taskId) : undefined;
+    if (task?.finishedAtMs !== null) continue;
+    sources.add(heir.key);
+    const update = decideInheritSchedule(task, definition.schedule, context);
     if (update === null) continue;
     chars += JSON.stringify(update).length;
     if (chars > INHERITED_UPDATES_CHARS_MAX) break;
