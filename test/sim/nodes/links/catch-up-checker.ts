@@ -64,7 +64,9 @@ export class CatchUpChecker extends InvariantChecker {
     const endsRun = listScheduledRuns(task).some(({ dueAtMs }) => dueAtMs === fromMs);
     if (endsRun || (reason !== 'no_sender' && reason !== 'no_room' && reason !== 'overlap')) return;
     const lastMs = listNominalTimes(occurrences).at(-1);
-    const lastDueMs = lastMs === undefined ? fromMs : nextOccurrence(task.schedule, lastMs - 1).dueAtMs;
+    // A run that an edit has carried over need not be a time of the new schedule.
+    const carried = task.carried.find(({ nominalMs }) => nominalMs === lastMs);
+    const lastDueMs = lastMs === undefined ? fromMs : (carried ?? nextOccurrence(task.schedule, lastMs - 1)).dueAtMs;
     assertRule(
       this.#isOwnMatter(task, Math.min(lastDueMs, event.throughMs), atMs),
       'Inherited Schedule Is Equal',

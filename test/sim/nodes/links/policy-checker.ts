@@ -78,16 +78,17 @@ export class PolicyChecker extends InvariantChecker {
       this.counts.changedByCalendar += 1;
   }
 
-  /** Whether a run for this time was certainly late when the last outage ended. */
-  #wasMissed(dueAtMs: number): boolean {
-    return dueAtMs < (this.model.outages.at(-1)?.throughMs ?? 0) - LATE_MS - CONCURRENT_MS;
+  /** Whether a run for this time was certainly late after the last outage before a decision, which can commit later. */
+  #wasMissed(dueAtMs: number, atMs: number): boolean {
+    const outage = this.model.outages.findLast(({ throughMs }) => throughMs <= atMs + CONCURRENT_MS);
+    return dueAtMs < (outage?.throughMs ?? 0) - LATE_MS - CONCURRENT_MS;
   }
 
   /** Checks what holds both for a due time and for a released run that has been ready since `readyAtMs`. */
   #checkMayProceed(task: ModelTask, label: string, readyAtMs: number, atMs: number): void {
     const pausedSinceMs = this.#jobPausedSinceMs.get(task) ?? atMs;
     assertRule(pausedSinceMs >= atMs - CONCURRENT_MS, RULE, () => `${label} while its job is paused`);
-    if (!this.#wasMissed(readyAtMs)) return;
+    if (!this.#wasMissed(readyAtMs, atMs)) return;
     assertRule(!isDayOff(task.schedule, atMs), RULE, () => `${label} on a day off, although it was missed`);
   }
 
@@ -100,14 +101,18 @@ export class PolicyChecker extends InvariantChecker {
     this.#checkMayProceed(task, label, dueAtMs, atMs);
     assertRule(atMs <= dueAtMs + giveUpAfterMs + CONCURRENT_MS, RULE, () => `${label}, which has expired`);
     const { endsAtMs = atMs } = restrictionsOf(task.schedule);
-    assertRule(!this.#wasMissed(dueAtMs) || atMs <= endsAtMs + CONCURRENT_MS, RULE, () => `${label} after ends_at`);
+    assertRule(
+      !this.#wasMissed(dueAtMs, atMs) || atMs <= endsAtMs + CONCURRENT_MS,
+      RULE,
+      () => `${label} after ends_at`,
+    );
 
     const laterMs = nextDueMs(task.schedule, Math.max(dueAtMs, task.epochs.at(-1)?.fromMs ?? 0));
     const { fromMs = 0, throughMs = 0 } = this.#lastJobPauses.get(task) ?? {};
     const hasOwnMisfire = (ms: number): boolean => !inheritsSchedule(task) || (fromMs < dueAtMs && ms < throughMs);
     const isSuperseded =
-      hasOwnMisfire(laterMs) && (this.#wasMissed(laterMs) || laterMs < atMs - QUEUED_LATE_MS - CONCURRENT_MS);
-    const isSkipped = misfire === 'skip' && hasOwnMisfire(dueAtMs) && this.#wasMissed(dueAtMs);
+      hasOwnMisfire(laterMs) && (this.#wasMissed(laterMs, atMs) || laterMs < atMs - QUEUED_LATE_MS - CONCURRENT_MS);
+    const isSkipped = misfire === 'skip' && hasOwnMisfire(dueAtMs) && this.#wasMissed(dueAtMs, atMs);
     assertRule(misfire === 'all' || !(isSkipped || isSuperseded), RULE, () => `${label} despite misfire: ${misfire}`);
   }
 
@@ -143,7 +148,7 @@ export class PolicyChecker extends InvariantChecker {
     assertRule(atMs <= readyAtMs + startWithinMs + CONCURRENT_MS, RULE, () => `${label} after start_within`);
     // A run that counts towards `max_runs` is not skipped.
     const isSkippable = misfire === 'skip' && !inheritsSchedule(task) && maxRuns === undefined;
-    assertRule(!isSkippable || !this.#wasMissed(readyAtMs), RULE, () => `${label} despite misfire: skip`);
+    assertRule(!isSkippable || !this.#wasMissed(readyAtMs, atMs), RULE, () => `${label} despite misfire: skip`);
   }
 
   #checkExpiry(task: ModelTask, run: ModelRun, { excerpt }: ExecutionFailed, atMs: number): void {
