@@ -104,6 +104,10 @@ export const EXCEPTIONS = {
     page: 'dependencies.md',
     quote: 'If the upstream task skips even the newest time, that time gets a blocked run, which you can repair.',
   },
+  upstreamSelectsMissedTimes: {
+    page: 'dependencies.md',
+    quote: '`xcron task missed` lists the other times with the reason `upstream`.',
+  },
   backfillNeedsUpstream: {
     page: 'dependencies.md',
     quote: 'A backfill of a dependent task does wait: each of its runs needs the upstream run for that time.',

@@ -54,7 +54,9 @@ function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
   // Behind a skipped run, a run is skipped too, instead of waiting until it gives up.
   const givesUp = 'give_up_after' in listFieldsOf(scenario, 'b');
   const isOfBlock =
-    fact.kind === 'health' || (givesUp && (isReportOf(fact, 'failed', 'skipped') || isFailureAlert(fact)));
+    fact.kind === 'health' ||
+    (fact.kind === 'alert' && fact.text.includes('blocked')) ||
+    (givesUp && (isReportOf(fact, 'failed', 'skipped') || isFailureAlert(fact)));
   const isEarlyBlock = isOfBlock && fact.key === 'b' && 'limit' in listFieldsOf(scenario, 'a');
   const isLimited = usesField(scenario, 'limit') && (isReportOf(fact, ...columns) || isEarlyBlock);
   const isQueued =
@@ -158,11 +160,15 @@ const inheritedTwin: Law = {
       isReportOf(fact, 'missed', 'pending', 'failed') ||
       // A cancellation ends the blocked run.
       (isReportOf(fact, 'skipped') && hasStep(scenario, 'cancel'));
+    // On its own schedule, a task that is still busy after downtime skips the missed times for its `overlap`.
+    const mayOverlapDowntime = usesField(scenario, 'overlap', 'skip') && hasStep(scenario, 'downtime', 'cluster-pause');
+    const isOfMissedTimes = (fact: Fact): boolean => fact.key === 'b' && isReportOf(fact, 'skipped', 'missed');
     assertSameFacts(
       alone,
       inheriting,
       (fact) =>
         isEarlySkip(scenario, fact) ||
+        isExcused('upstreamSelectsMissedTimes', mayOverlapDowntime && isOfMissedTimes(fact)) ||
         isExcused('skippedUpstreamBlocks', mayBeBlocked(scenario) && fact.key === 'b' && isEffectOfBlock(fact)),
     );
   },
