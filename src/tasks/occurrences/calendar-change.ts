@@ -8,7 +8,13 @@ import type { SchedulePlanner } from './due-times.ts';
 import { hasReachedMaxRuns } from './due-times.ts';
 import { jitterAdjustedStartMs } from './plan-due-time.ts';
 import { createReplanDecision } from './replan.ts';
-import { type ChangeContext, dropMovedBeforeCarried, listRestored, planScheduleChange } from './schedule-change.ts';
+import {
+  type ChangeContext,
+  dropMovedBeforeCarried,
+  findScheduleChangeMs,
+  listRestored,
+  planScheduleChange,
+} from './schedule-change.ts';
 
 /**
  * Recomputes the next due time after a calendar change, by the rules in schedule-change.ts. A completed task is
@@ -21,7 +27,8 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
   const isOverdue = firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner);
   const passed = dropMovedBeforeCarried(task, { nowMs, planner });
-  const newAfterMs = Math.max(nowMs, jitterAdjustedStartMs(schedule, task.updatedAtMs, planner));
+  const sinceMs = findScheduleChangeMs(task) ?? task.createdAtMs;
+  const newAfterMs = Math.max(nowMs, jitterAdjustedStartMs(schedule, sinceMs, planner));
   const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs, firstDueMs };
   const { consumed = { throughMs: 0 }, carried = [] } = task;
   const restored = listRestored(task, consumed, change);

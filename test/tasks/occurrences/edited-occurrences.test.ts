@@ -198,6 +198,14 @@ test('an upload restores a dropped run while an earlier run is overdue', () => {
   assert.deepEqual(listOutcomes(given), ['succeeded', 'succeeded']);
 });
 
+test('an upload adds a run that jitter still delays, also after an edit of another field', () => {
+  const fields = { schedule: '0 9 * * *', jitterMs: 10 * HOUR_MS };
+  const given = new Scenario().at(january(4, 20)).create({ ...fields, except: off(5) });
+  update(given.at(january(5, 9) + 1), { tags: ['billing'] });
+  uploadCalendar(given, fields, [30]);
+  assert.equal(planner.nominalMs(given.task.definition.schedule, given.task.nextAtMs ?? 0), january(5, 9));
+});
+
 test('an edit of the days off adds no past run behind an overdue one', () => {
   // Thursday's runs move to Tuesday, and the task is created between them.
   const fields = { schedule: '0 9,17 * * 4', otherwise: 'previous_workday', misfire: 'skip' } as const;
