@@ -31,13 +31,14 @@ export function findBlockedAlert(
   const { taskId, version, blocked, updatedAtMs, lastSuccessMs = 0, awaitingRuns = [] } = task;
   if (blocked === undefined || !mayAlertOnStall(task)) return null;
   const urlOf = ({ definition: { onFailure } }: TaskSummary) => (onFailure === undefined ? defaultUrl : onFailure.url);
-  const isReported = ({ key, cause }: Blocker, upstream: readonly UpstreamRun[]): boolean => {
+  const isReported = ({ key, cause }: Blocker, waiting: Execution, upstream: readonly UpstreamRun[]): boolean => {
     const facts = factsByKey.get(key);
     if (facts === undefined || urlOf(facts.task) === null) return false;
     const { task: blocker, runs } = facts;
     const matched = runs.find(({ run }) => run === upstream.find((one) => one.key === key)?.run);
     // The blocker may have recovered while this task still waits for the run of the incident.
-    const wasBlocked = cause === 'blocked' && (matched?.endedAtMs ?? 0) >= blocked.sinceMs + STALL_ALERT_AFTER_MS;
+    const hourEndMs = Math.max(blocked.sinceMs, waiting.createdAtMs) + STALL_ALERT_AFTER_MS;
+    const wasBlocked = cause === 'blocked' && (matched?.endedAtMs ?? 0) >= hourEndMs;
     const isBlocked = blocker.blocked !== undefined && blocker.state === 'scheduled';
     return isBlocked || wasBlocked || (hasAlerted(blocker, matched) && urlOf(blocker) === urlOf(task));
   };
@@ -48,7 +49,7 @@ export function findBlockedAlert(
     // A block can start and skip its run at the same moment. The next run then stands for that one.
     const isSuccessor = !awaitingRuns.includes(blocked.run) && blocked.sinceMs >= run.scheduledAtMs;
     const blockers = [...listBlockers(upstream), ...(isSuccessor ? [{ key: blocked.key, cause: blocked.cause }] : [])];
-    const blocker = blockers.find((one) => !isReported(one, upstream));
+    const blocker = blockers.find((one) => !isReported(one, run, upstream));
     if (blocker === undefined) continue;
     const excerpt = `it runs after ${JSON.stringify(blocker.key)}, which ${describeBlockCause(blocker.cause)}`;
     const cause = { status: null, error: 'upstream', excerpt, upstream: blocker };
@@ -66,10 +67,11 @@ export function findBlockedAlert(
   return null;
 }
 
-/** A success clears the record of an alert. Without `alert_after`, each failure before that success was reported. */
+/** A success clears the record of an alert. Without `alert_after`, each failure since the last update was reported. */
 function hasAlerted(blocker: TaskSummary, matched: Execution | undefined): boolean {
-  const { failureTold, recoveryOwed, definition, lastSuccessMs = 0 } = blocker;
-  const hasRecovered = matched?.state === 'failed' && (matched.endedAtMs ?? Infinity) <= lastSuccessMs;
+  const { failureTold, recoveryOwed, definition, updatedAtMs, lastSuccessMs = 0 } = blocker;
+  const failedAtMs = matched?.state === 'failed' || matched?.state === 'unknown' ? (matched.endedAtMs ?? 0) : 0;
+  const wasCleared = updatedAtMs < failedAtMs && failedAtMs <= lastSuccessMs && (definition.alertAfter ?? 1) === 1;
   // An update of the blocker, as during its repair, turns `failureTold` into `recoveryOwed`.
-  return (failureTold ?? recoveryOwed) === true || (hasRecovered && (definition.alertAfter ?? 1) === 1);
+  return wasCleared || (failureTold ?? recoveryOwed) === true;
 }

@@ -54,9 +54,7 @@ function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
   // Behind a skipped run, a run is skipped too, instead of waiting until it gives up.
   const givesUp = 'give_up_after' in listFieldsOf(scenario, 'b');
   const isOfBlock =
-    fact.kind === 'health' ||
-    (fact.kind === 'alert' && fact.text.includes('blocked')) ||
-    (givesUp && (isReportOf(fact, 'failed', 'skipped') || isFailureAlert(fact)));
+    fact.kind === 'health' || (givesUp && (isReportOf(fact, 'failed', 'skipped') || isFailureAlert(fact)));
   const isEarlyBlock = isOfBlock && fact.key === 'b' && 'limit' in listFieldsOf(scenario, 'a');
   const isLimited = usesField(scenario, 'limit') && (isReportOf(fact, ...columns) || isEarlyBlock);
   const isQueued =
@@ -161,7 +159,8 @@ const inheritedTwin: Law = {
       // A cancellation ends the blocked run.
       (isReportOf(fact, 'skipped') && hasStep(scenario, 'cancel'));
     // On its own schedule, a task that is still busy after downtime skips the missed times for its `overlap`.
-    const mayOverlapDowntime = usesField(scenario, 'overlap', 'skip') && hasStep(scenario, 'downtime', 'cluster-pause');
+    const mayOverlapDowntime =
+      usesField(withFieldsOf(scenario, 'b'), 'overlap', 'skip') && hasStep(scenario, 'downtime', 'cluster-pause');
     const isOfMissedTimes = (fact: Fact): boolean => fact.key === 'b' && isReportOf(fact, 'skipped', 'missed');
     assertSameFacts(
       alone,

@@ -51,7 +51,8 @@ export class AlertChecker extends InvariantChecker {
       this.#alerted.add(task);
       this.#alertedAtMs.set(task, this.world.nowMs);
     }
-    const failed = event.type === 'ExecutionFailed' ? task.runs.get(event.run) : undefined;
+    const failed =
+      event.type === 'ExecutionFailed' || event.type === 'ExecutionDoubted' ? task.runs.get(event.run) : undefined;
     if (failed !== undefined && (this.#alerted.has(task) || this.#isTold(task)))
       this.#reportedRuns.add(failed.executionId);
     if (event.type === 'ExecutionSucceeded' || event.type === 'TaskUpdated') this.#alerted.delete(task);
@@ -149,7 +150,8 @@ export class AlertChecker extends InvariantChecker {
     const awaited = listGatedRuns(task).flatMap(({ recorded }) =>
       recorded.filter(({ taskId }) => taskId === blocker.taskId),
     );
-    const hourEndMs = (this.#blocks.get(task)?.earliestMs ?? Infinity) + HOUR_MS;
+    const dueAtMs = Math.min(...listGatedRuns(task).map((run) => run.dueAtMs));
+    const hourEndMs = Math.max(this.#blocks.get(task)?.earliestMs ?? Infinity, dueAtMs) + HOUR_MS;
     const wasBlocked = awaited.some((one) => one.isBlocked) && (this.#unblockedAtMs.get(blocker) ?? 0) >= hourEndMs;
     const hadAlerted = awaited.some(({ executionId }) => this.#reportedRuns.has(executionId));
     return isBlocked || wasBlocked || ((hasAlerted || hadAlerted) && urlOf(blocker) === urlOf(task));
