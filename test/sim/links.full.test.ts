@@ -19,6 +19,10 @@ test('U13: a repair does not request a time whose dead letter is retried during 
   await assertLinksHold(318);
 });
 
+test('U13: a repair does not request the time of a waiting run, although retention has deleted later runs', async () => {
+  await assertLinksHold(493200470);
+});
+
 test('U2: a repair leaves a due time that a task at its max_runs may regain', async () => {
   await assertLinksHold(70176);
 });
