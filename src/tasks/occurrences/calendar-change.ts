@@ -1,20 +1,15 @@
 import type { StateMeta } from '../entities.ts';
 import { applyOccurrencePlan } from '../evolve/evolve-occurrences.ts';
+import { RESTRICTION_FIELDS } from '../fields/stored-fields.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { FEATURE_LEVELS } from '../log/entry-version.ts';
 import { expectAfterChange } from '../notifications/success-deadline.ts';
-import type { Task } from '../task.ts';
+import type { Task, TaskRecord } from '../task.ts';
 import type { SchedulePlanner } from './due-times.ts';
 import { hasReachedMaxRuns } from './due-times.ts';
 import { jitterAdjustedStartMs } from './plan-due-time.ts';
 import { createReplanDecision } from './replan.ts';
-import {
-  type ChangeContext,
-  dropMovedBeforeCarried,
-  findScheduleChangeMs,
-  listRestored,
-  planScheduleChange,
-} from './schedule-change.ts';
+import { type ChangeContext, dropMovedBeforeCarried, listRestored, planScheduleChange } from './schedule-change.ts';
 
 /**
  * Recomputes the next due time after a calendar change, by the rules in schedule-change.ts. A completed task is
@@ -27,8 +22,7 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
   // The due times that follow an overdue one are computed when it is claimed, or when the task is resumed.
   const isOverdue = firstDueMs !== null && firstDueMs <= nowMs && !isStale(task, planner);
   const passed = dropMovedBeforeCarried(task, { nowMs, planner });
-  const sinceMs = findScheduleChangeMs(task) ?? task.createdAtMs;
-  const newAfterMs = Math.max(nowMs, jitterAdjustedStartMs(schedule, sinceMs, planner));
+  const newAfterMs = Math.max(nowMs, jitterAdjustedStartMs(schedule, findTimesSetAtMs(task), planner));
   const change = { schedule, nowMs, planner, effectiveMs: nowMs, newAfterMs, firstDueMs };
   const { consumed = { throughMs: 0 }, carried = [] } = task;
   const restored = listRestored(task, consumed, change);
@@ -49,6 +43,13 @@ export function replanAfterCalendarChange(task: Task, nowMs: number, planner: Sc
       ...(expect === undefined ? [] : [expectAfterChange(replanned, skipped, nowMs, planner, task)]),
     ],
   };
+}
+
+/** When the task was created, or an update last changed which times it has. */
+function findTimesSetAtMs({ records, createdAtMs }: Task): number {
+  const setsTimes = ({ before, isRespelled, changed = [] }: TaskRecord): boolean =>
+    (before !== undefined && !isRespelled) || RESTRICTION_FIELDS.some((field) => changed.includes(field));
+  return records.findLast(setsTimes)?.atMs ?? createdAtMs;
 }
 
 /** Whether the task's next due time was computed with other days off. */

@@ -162,7 +162,7 @@ export function findConsumed(
 function deriveConsumed(task: TaskSummary, planner: SchedulePlanner): ConsumedOccurrences {
   const { definition, lastScheduledAtMs, nextAtMs, sentEarly = [], records } = task;
   const nominalOf = (dueAtMs: number): number => planner.nominalMs(definition.schedule, dueAtMs);
-  const changedAtMs = findScheduleChangeMs(task) ?? 0;
+  const changedAtMs = records.findLast(({ before, isRespelled }) => before !== undefined && !isRespelled)?.atMs ?? 0;
   const lastMs = lastScheduledAtMs ?? 0;
   const ahead = sentEarly.flatMap(({ fromMs, throughMs }) =>
     fromMs === throughMs && fromMs > changedAtMs ? [nominalOf(fromMs)] : [],
@@ -176,10 +176,6 @@ function deriveConsumed(task: TaskSummary, planner: SchedulePlanner): ConsumedOc
   const beforeMs = nextAtMs === null ? Infinity : nominalOf(nextAtMs);
   return { throughMs: isDueTime && nominalOf(lastMs) < beforeMs ? nominalOf(lastMs) : 0, ahead };
 }
-
-/** When an update last changed the schedule or its time zone. */
-export const findScheduleChangeMs = ({ records }: Pick<Task, 'records'>): number | undefined =>
-  records.findLast(({ before, isRespelled }) => before !== undefined && !isRespelled)?.atMs;
 
 /**
  * Yields the pending occurrences of the old definition, without end. A whole day moves together, so those of the first

@@ -206,6 +206,14 @@ test('an upload adds a run that jitter still delays, also after an edit of anoth
   assert.equal(planner.nominalMs(given.task.definition.schedule, given.task.nextAtMs ?? 0), january(5, 9));
 });
 
+test('an upload adds no run whose nominal time had passed when an edit of `starts_at` allowed it', () => {
+  const fields = { schedule: '0 9 * * *', jitterMs: 10 * HOUR_MS };
+  const given = new Scenario().at(january(4, 20)).create({ ...fields, startsAtMs: january(8) });
+  update(given.at(january(5, 9) + 1), { startsAtMs: null });
+  uploadCalendar(given, fields, [30]);
+  assert.equal(planner.nominalMs(given.task.definition.schedule, given.task.nextAtMs ?? 0), january(6, 9));
+});
+
 test('an edit of the days off adds no past run behind an overdue one', () => {
   // Thursday's runs move to Tuesday, and the task is created between them.
   const fields = { schedule: '0 9,17 * * 4', otherwise: 'previous_workday', misfire: 'skip' } as const;
