@@ -39,10 +39,6 @@ test('U7: a finished task passes no schedule on to the dependent tasks of the ne
   await assertLinksHold(507505826);
 });
 
-test('U8: a task stays silent when a blocker that has reported the incident recovers', async () => {
-  await assertLinksHold(153054135);
-});
-
 test('U1 to U8: over hours of outages, blocked tasks alert unless their blocker does', async () => {
   await assertLinksMeet(9, ['blockedAlerts', 'silentBlocks']);
 });

@@ -77,7 +77,7 @@ test('a failure below `alert_after` is reported by the tasks that it blocks', as
   assert.deepEqual(await listAlerts({ a, cRunsAfter: 'a', targets: FAILED_NIGHT }), ['b 24T03:30', 'c 24T09:10']);
 });
 
-test('a short block that nobody reports alerts, although an earlier incident has begun the block', async () => {
+test('a short, unreported incident causes an alert, although an earlier one has begun the block', async () => {
   const a = { ...HALF_HOURLY, ...ALERTING, alert_after: 3 };
   const targets = [...failBetween('b', '24T07:50', '24T08:20'), ...failBetween('a', '25T07:50', '25T08:20')];
   const alerts = await listAlerts({ a, cRunsAfter: 'b', targets });
