@@ -91,6 +91,8 @@ export interface NodeDeps extends NodeSettings {
   readonly projection: Projection;
   readonly snapshots: SnapshotStore;
   readonly transport: Transport;
+  /** Names the peers whose messages the transport drops because of their version. */
+  readonly versions?: { readonly problem: string | null };
   readonly sender: Sender;
   /** The `User-Agent` of the jobs that workers poll, as for `sender`. */
   readonly userAgent?: string;

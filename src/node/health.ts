@@ -77,6 +77,8 @@ export interface RecoveringNode {
   readonly fencedReason: string | null;
   /** Why the node is not a member of the running cluster. Null if nothing indicates that. */
   readonly exclusionReason: string | null;
+  /** Names the peers that this node ignores because of their version. Null if there are none. */
+  readonly versionProblem: string | null;
 }
 
 /** If a majority of voters is in this condition, no leader can be elected. */
@@ -97,7 +99,9 @@ export function describeRecoveryWait(node: RecoveringNode): string {
   if (leader === core.self) return 'becoming the leader';
   if (remoteLeader === null || !failureDetector.isAlive(remoteLeader)) {
     const cause =
-      failureDetector.diagnoseNoLeader(core) ?? (roleOf(core.role) === 'recovering' ? NO_VOTE_MESSAGE : null);
+      node.versionProblem ??
+      failureDetector.diagnoseNoLeader(core) ??
+      (roleOf(core.role) === 'recovering' ? NO_VOTE_MESSAGE : null);
     return `waiting for a leader${cause === null ? '' : `: ${cause}`}`;
   }
   const name = extractNodeId(remoteLeader);

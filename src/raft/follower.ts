@@ -128,8 +128,8 @@ function checkForLogLoss(ctx: StepEffects, message: MessageOf<'heartbeat'>): voi
 }
 
 /**
- * Makes a leader of an older version, whose heartbeats carry no match index, compare the logs. A rejection at an index
- * past the leader's last entry causes it to send a probing append.
+ * Makes the leader compare the logs, if its heartbeat has no match index because that entry is compacted. A rejection at
+ * an index past the leader's last entry causes it to send a probing append.
  */
 function requestLogProbe(ctx: StepEffects, { from, lastIndex: prevIndex }: MessageOf<'heartbeat'>): void {
   rejectAppend(ctx, from, prevIndex + 1, ctx.term);

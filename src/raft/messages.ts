@@ -90,7 +90,7 @@ export interface Heartbeat {
   /**
    * The last entry that the receiver acknowledged to this leader. If the receiver still has it, the two logs are
    * identical up to it (Log Matching, paper §5.3); otherwise the receiver's log has changed since. Absent if the leader
-   * runs an older version or no longer knows the entry's term.
+   * no longer knows the entry's term.
    */
   readonly matchIndex?: LogIndex;
   readonly matchTerm?: Term;

@@ -63,7 +63,7 @@ export interface DataDirectory {
    * Durably raises the store format to the version that this cluster configuration requires. Must be called before any
    * data of that cluster is written.
    */
-  raiseFormat(configuration: Configuration): void;
+  raiseFormat(configuration: Pick<Configuration, 'featureLevel'>): void;
   /** Releases the lock. Close the stores first. */
   close(): void;
 }

@@ -7,8 +7,7 @@ export const shortenMark = (
 ): LeaderMark | number | null =>
   mark && mark.term === scheduling?.term ? scheduling.throughMs - mark.throughMs : mark;
 
-/** Up to version 0.7.0, a batch has no mark, and the scheduling period stands in. */
-export function readMark({ led = 0, scheduling }: Pick<PeerBatch, 'led' | 'scheduling'>): LeaderMark | null {
+export function readMark({ led = null, scheduling }: Pick<PeerBatch, 'led' | 'scheduling'>): LeaderMark | null {
   if (typeof led !== 'number') return led;
   return scheduling === undefined ? null : { term: scheduling.term, throughMs: scheduling.throughMs - led };
 }

@@ -79,8 +79,5 @@ export const CLOSE_FLUSH_TIMEOUT_MS = 500;
  * 350 KiB, but heavily escaped text can reach this limit.
  */
 export const BATCH_BYTES_MAX = 956 * 1_024;
-/**
- * Maximum size of a batch that holds one message with a large body. Members before entry version 13 drop frames above
- * 1 MiB, but no body is that large while the cluster has one.
- */
+/** Maximum size of a batch that holds one message with a large body. */
 export const LARGE_BATCH_BYTES_MAX = 1_980 * 1_024;

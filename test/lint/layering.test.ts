@@ -63,6 +63,8 @@ describe('the layering checker', () => {
 
   const forbidden: readonly (readonly [path: string, source: string, why: RegExp])[] = [
     ['src/raft/a.ts', "import type { Task } from '../tasks/task.ts';", /raft may not know tasks/],
+    ['src/tasks/decide/a.ts', "import { A } from '../log/old-entries/rules.ts';", /only evolve and the codec/],
+    ['src/node/a.ts', "import { A } from '../tasks/log/old-entries/rules.ts';", /only evolve and the codec/],
     ['src/tasks/a.ts', "import type { Term } from '../raft/types.ts';", /tasks may not know raft/],
     ['src/tasks/a.ts', "import { parse } from '../schedule/parse.ts';", /types of schedule only/],
     ['src/tasks/a.ts', "import { type Schedule } from '../schedule/types.ts';", /types of schedule only/],

@@ -12,6 +12,9 @@ import {
 } from './layers.ts';
 import { maskSource, parseImports } from './source-code.ts';
 
+const OLD_ENTRIES_FOLDER = 'src/tasks/log/old-entries/';
+const OLD_ENTRY_READERS = [OLD_ENTRIES_FOLDER, 'src/tasks/evolve/', 'src/tasks/log/entry-codec.ts'];
+
 /** Source texts, keyed by their path from the project root. */
 export type SourcesByPath = ReadonlyMap<string, string>;
 
@@ -38,6 +41,8 @@ export function findForbiddenImports(sources: SourcesByPath, used: Set<string> =
 function checkFileImport(path: string, target: string, typeOnly: boolean): string | undefined {
   const layer = layerOf(path);
   const targetLayer = layerOf(target);
+  if (target.startsWith(OLD_ENTRIES_FOLDER) && !OLD_ENTRY_READERS.some((reader) => path.startsWith(reader)))
+    return 'only evolve and the codec know the rules of old entries';
   if (targetLayer !== undefined && SHARED_LAYERS.includes(targetLayer)) {
     const seesClock = target === CLOCK_FILE && !typeOnly && layer !== undefined && PURE_LAYERS.includes(layer);
     return seesClock ? 'pure layers see no clock: import its type' : undefined;

@@ -164,6 +164,24 @@ test('the leader raises the feature level only to the level that every member ha
   assert.equal(coreOf(getNode(cluster, 'n1')).configuration.featureLevel, 2);
 });
 
+test('a leader raises an outdated feature level before its first entry, and waits for no member', () => {
+  const cluster = createThreeVoters();
+  for (const node of cluster.nodes.values()) {
+    node.featureLevel = 3;
+    node.oldestLevel = 2;
+    startNode(node);
+  }
+  cluster.blockedLinks.add('n3>n1').add('n3>n2');
+  elect(cluster, 'n1');
+  runFor(cluster, 300);
+  const leader = getNode(cluster, 'n1');
+  const [raise, started] = leader.disk.entries.slice(-2);
+  assert.deepEqual([JSON.parse(raise.data).featureLevel, started.kind], [3, 'term-started']);
+  assert.equal(coreOf(leader).leading?.termStartIndex, started.index);
+  assert.equal(coreOf(leader).commitIndex, started.index);
+  assert.equal(coreOf(getNode(cluster, 'n2')).configuration.featureLevel, 3);
+});
+
 describe('limits (I10)', () => {
   test('the leader and followers reject reads beyond the pending-read limit', () => {
     const cluster = createThreeVoters();

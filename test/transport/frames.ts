@@ -2,7 +2,7 @@ import type { ClusterId, InstanceId, NodeId } from '../../src/raft/types.ts';
 import { EntryEncodingCache, packBatch } from '../../src/transport/batch-codec.ts';
 import { createFrameSigner, packFrame } from '../../src/transport/frame.ts';
 import { IncomingMessageValidator } from '../../src/transport/incoming-messages.ts';
-import type { PeerBatch } from '../../src/transport/transport.ts';
+import type { PeerBatch, PeerVersions } from '../../src/transport/transport.ts';
 
 /** Builds frames from n1 to n2, and the validator that checks them at n2. */
 export const SUBJECT = 'xcron.demo.raft.0.n2.n1';
@@ -14,6 +14,7 @@ export interface FrameFields {
   readonly instance: string;
   readonly incarnation: number;
   readonly number: number;
+  readonly level: number;
   readonly toInstance: string;
   readonly secret: string | null;
 }
@@ -33,10 +34,14 @@ export function buildFrame(batch: PeerBatch, changes: Partial<FrameFields> = {})
 export const buildFrameWithHeader = (headerJson: string, blob = Buffer.alloc(0)): Buffer =>
   packFrame(SUBJECT, headerJson, [blob], createFrameSigner(null));
 
-export const createValidatorForN2 = (secret: string | null): IncomingMessageValidator =>
+export const createValidatorForN2 = (
+  secret: string | null,
+  admit: PeerVersions['admit'] = () => true,
+): IncomingMessageValidator =>
   new IncomingMessageValidator({
     names: { cluster: 'demo', group: 0, nodeId: 'n2' as NodeId },
     instance: 'i-n2' as InstanceId,
     clusterId: () => CLUSTER_ID,
     signer: createFrameSigner(secret),
+    versions: { admit },
   });

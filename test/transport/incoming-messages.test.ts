@@ -63,6 +63,27 @@ describe('validation of incoming frames', () => {
       assert.equal(validateDiscovery(nodeId, instance), 'garbled');
   });
 
+  test('a message is dropped unless the level that it names is admitted', () => {
+    const asked: unknown[] = [];
+    const validate = (frame: Buffer): string => {
+      const admit = (nodeId: string, level?: number) => asked.push(`${nodeId} ${level}`) > 0 && level === 7;
+      return causeOf(createValidatorForN2(null, admit).validate(SUBJECT, frame));
+    };
+    const buildDiscovery = (clusterId: string | null, more: object) => {
+      const hail = { nodeId: 'n1', instance: 'i-n1', ...more };
+      return buildFrameWithHeader(JSON.stringify({ clusterId, instance: 'i-n1', incarnation: 1, number: 1, hail }));
+    };
+    const frames = [
+      buildFrame(BATCH, { level: 7 }),
+      buildFrame(BATCH),
+      buildDiscovery(null, { state: 'empty', featureLevel: 7 }),
+      buildDiscovery('c-1', { state: 'member' }),
+      buildDiscovery('c-2', { state: 'member' }),
+    ];
+    assert.deepEqual(frames.map(validate), ['batch', 'outdated', 'hail', 'outdated', 'hail']);
+    assert.deepEqual(asked, ['n1 7', 'n1 undefined', 'n1 7', 'n1 undefined'], 'another cluster is always reported');
+  });
+
   test('the validator drops duplicate, out-of-order and pre-restart messages as stale, tracking each sending instance separately', () => {
     const validator = createValidatorForN2(null);
     const validateWith = (changes: Partial<FrameFields>): string =>

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { packBatch, unpackBatch } from '../../src/transport/batch-codec.ts';
 import { readMark, shortenMark } from '../../src/transport/leader-mark.ts';
 
-test("a batch keeps its leader's mark, and tells an unknown mark from an older version's", () => {
+test("a batch keeps its leader's mark", () => {
   for (const scheduling of [undefined, { term: 2, sinceMs: 0, throughMs: 900 }])
     for (const mark of [
       undefined,
@@ -15,7 +15,6 @@ test("a batch keeps its leader's mark, and tells an unknown mark from an older v
       const led = mark && shortenMark(mark, scheduling);
       const { headerJson } = packBatch({}, 'i', { raft: [], notes: [], clockMs: 1, clusterMs: 1, scheduling, led });
       const frame = { head: JSON.parse(headerJson), bytes: new Uint8Array() };
-      const standIn = scheduling ? { term: 2, throughMs: 900 } : null;
-      assert.deepEqual(readMark(unpackBatch(frame, 'n1/i', 'n2').batch), mark === undefined ? standIn : mark);
+      assert.deepEqual(readMark(unpackBatch(frame, 'n1/i', 'n2').batch), mark ?? null);
     }
 });

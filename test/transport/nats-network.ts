@@ -32,6 +32,7 @@ export async function openNatsNetwork(given?: NatsServer): Promise<NatsNetwork> 
       clusterId: () => clusterId,
       secret: null,
       clock: systemClock,
+      versions: { level: 1, admit: () => true },
       events: {
         connected: () => events.push(`${nodeId} connected`),
         disconnected: (reason) => events.push(`${nodeId} disconnected: ${reason}`),

@@ -17,7 +17,10 @@ export interface ClusterEvents {
   memberAdmitted(member: Member): void;
   /** A node with an empty data directory has requested to join, but cannot be admitted now. */
   joinRejected(nodeId: string, reason: string): void;
-  /** This node is not a member of the running cluster, or hears another cluster. The text includes the remedy. */
+  /**
+   * This node is not a member of the running cluster, hears another cluster, or ignores an outdated peer. The text
+   * includes the remedy.
+   */
   membershipProblemFound(text: string): void;
   /**
    * Another process has run as this member on a copy of its data directory, so the peers ignore this process. If the

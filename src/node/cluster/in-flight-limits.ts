@@ -31,8 +31,8 @@ export class InFlightLimitTracker {
   }
 
   /**
-   * A limit applies to one incarnation only: the member may have restarted with a lower limit or an older version, and
-   * too many claims would then break its invariant I10.
+   * A limit applies to one incarnation only: the member may have restarted with a lower limit, and too many
+   * claims would then break its invariant I10.
    */
   get(member: MemberId, incarnation: number): number {
     const limit = member === this.#options.core.self ? this.own : this.#advertised.get(member);

@@ -115,13 +115,6 @@ export class JoinHandler {
     const member = memberToAdmit(replica.core.configuration, request);
     // Nodes are admitted one at a time. The rest will retry.
     if (member === null || !leadership.mayDecide || this.#isChangingMembers) return;
-    if (request.answers === undefined) {
-      events.joinRejected(
-        request.nodeId,
-        'its join request contains no challenge response: the node runs an older version, or an old request was replayed',
-      );
-      return;
-    }
     // The joining node's next request will contain the challenge from this response.
     if (request.answers[nodeId] !== this.#challenge) return;
     // A stalled NATS server may delay a request (invariant I2), and another node may have taken the node id since. A

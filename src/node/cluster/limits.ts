@@ -10,6 +10,8 @@ export const ANNOUNCEMENT_INTERVAL_MS = 5_000;
 export const ANNOUNCEMENT_TTL_MS = 20_000;
 /** How many nodes of other clusters a node remembers. Each is a cluster problem. */
 export const FOREIGN_NODES_MAX = 16;
+/** How many nodes with an outdated version a node remembers. */
+export const OUTDATED_PEERS_MAX = 16;
 /** How often a node checks whether a duplicate process is still running as the same member. */
 export const DUPLICATE_PROCESS_POLL_INTERVAL_MS = 1_000;
 /** How many join challenges from members a node caches. This exceeds the size of any cluster. */

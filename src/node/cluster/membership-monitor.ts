@@ -1,6 +1,6 @@
 import { setNewest } from '../../lib/collections/recent-map.ts';
 import { type JoinIntent, type MemberMessage, parseDiscoveryMessage } from '../../raft/bootstrap.ts';
-import { allMemberIds } from '../../raft/membership.ts';
+import { allMemberIds, featureLevelOf } from '../../raft/membership.ts';
 import { extractNodeId, type LogIndex, type MemberId, type NodeId } from '../../raft/types.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { ClusterEvents } from './events.ts';
@@ -47,6 +47,7 @@ export const createMemberMessage = ({ identity, core }: Omit<Membership, 'meta'>
     isLeader: core.leading !== null,
     index: newestConfigurationIndex(core),
     members: allMemberIds(core.configuration),
+    featureLevel: featureLevelOf(core.configuration),
   },
 });
 
@@ -85,8 +86,8 @@ export class MembershipMonitor {
     const atMs = clock.monotonicMs();
     this.#foreignNodes.delete(nodeId);
     if (clusterId !== identity.clusterId)
-      setNewest(this.#foreignNodes, nodeId, { atMs, isLeader: view?.isLeader === true }, FOREIGN_NODES_MAX);
-    else if (view?.isLeader === true) this.#leaderView = { ...view, atMs };
+      setNewest(this.#foreignNodes, nodeId, { atMs, isLeader: view.isLeader }, FOREIGN_NODES_MAX);
+    else if (view.isLeader) this.#leaderView = { ...view, atMs };
     this.#report();
   }
 

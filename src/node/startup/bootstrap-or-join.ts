@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { JoinIntent } from '../../raft/bootstrap.ts';
 import type { ClusterId, NodeId } from '../../raft/types.ts';
+import { OLDEST_RUNNING_LEVEL } from '../../tasks/log/entry-version.ts';
 import { getMaxPayloadWarning } from '../../transport/counts.ts';
 import type { ClusterSecret } from '../../transport/frame.ts';
 import type { NatsConnectionConfig } from '../../transport/nats-access.ts';
@@ -8,6 +9,7 @@ import type { NatsConnectionEvents } from '../../transport/nats-transport.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import { discoverCluster } from '../cluster/discovery.ts';
+import type { PeerVersionFilter } from '../cluster/peer-versions.ts';
 import { createInitialStatus } from '../cluster/status.ts';
 import type { NodeEvents } from '../dependencies.ts';
 import { createEmptyMetrics } from '../observability/metrics.ts';
@@ -34,6 +36,7 @@ interface BootstrapOrJoinOptions {
   readonly featureLevel: number;
   readonly events: NodeEvents;
   readonly peerWarnings: (() => readonly string[]) | undefined;
+  readonly versions: PeerVersionFilter;
   /** Creates the transport. `clusterId` returns null until the cluster has been discovered. */
   readonly connect: (clusterId: () => ClusterId | null) => Transport;
   /** Starts the node once its cluster is known. */
@@ -44,7 +47,7 @@ interface BootstrapOrJoinOptions {
  * Starts a cluster node on an empty data directory. The node first discovers its cluster, then bootstraps or joins it.
  */
 export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode {
-  const { opened, peering, featureLevel, events, connect, start } = options;
+  const { opened, peering, featureLevel, events, versions, connect, start } = options;
   const { directory, log, projection, clock } = opened;
   let isDiscovered = false;
   let awaited: readonly NodeId[] = [];
@@ -58,6 +61,10 @@ export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode 
     transport,
     clock,
     digest: (text) => createHash('sha256').update(text).digest('hex').slice(0, CLUSTER_ID_CHARS),
+    // From then on, the node also hears members of the previous release, even while it replays older levels.
+    onClusterLevel: (level) => {
+      if (level === OLDEST_RUNNING_LEVEL) directory.raiseFormat({ featureLevel: level });
+    },
     onWaiting: (nodeIds) => {
       awaited = nodeIds;
       if (node !== null) events.healthChanged(node.health());
@@ -72,7 +79,7 @@ export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode 
       return start(transport);
     }),
     cancel: discovery.stop,
-    describeWait: () => describeDiscoveryWait(peering, awaited, transport),
+    describeWait: () => describeDiscoveryWait(peering, awaited, transport, versions),
     missingPeers: discovery.silentPeers,
     peerWarnings: options.peerWarnings,
     metrics: () => createEmptyMetrics(transport.counts()),
@@ -96,8 +103,9 @@ function describeDiscoveryWait(
   { cluster, wants }: PeeringOptions,
   awaited: readonly NodeId[],
   transport: Transport,
+  versions: PeerVersionFilter,
 ): string {
-  const transportProblem = transport.connectionProblem();
+  const problem = transport.connectionProblem() ?? versions.problem;
   const payloadProblem = getMaxPayloadWarning(transport.counts());
   if (wants === 'found' && payloadProblem !== null)
     return `cluster ${cluster} cannot be bootstrapped: ${payloadProblem}`;
@@ -105,5 +113,5 @@ function describeDiscoveryWait(
     wants === 'found'
       ? `waiting for ${awaited.join(', ')}, to bootstrap cluster ${cluster}`
       : `looking for the leader of cluster ${cluster}, to join as a ${wants}`;
-  return transportProblem === null ? description : `${description}; ${transportProblem}`;
+  return problem === null ? description : `${description}; ${problem}`;
 }

@@ -12,6 +12,7 @@ import { quarantineStateFile } from '../../store/state/projection-repair.ts';
 import { groupPaths } from '../../store/store-layout.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
+import type { PeerVersionFilter } from '../cluster/peer-versions.ts';
 import { createInitialStatus } from '../cluster/status.ts';
 import type { NodeEvents } from '../dependencies.ts';
 import { createEmptyMetrics } from '../observability/metrics.ts';
@@ -25,6 +26,7 @@ interface FetchStateOptions {
   readonly clock: Clock;
   readonly events: NodeEvents;
   readonly why: Error;
+  readonly versions: PeerVersionFilter;
   /** Connects to the peers with this member's identity. */
   readonly connect: () => Promise<Transport>;
   /** Restarts the node on the same directory once it has an intact state. */
@@ -64,7 +66,7 @@ export async function fetchStateBeforeStart(
   options: FetchStateOptions,
   { others, fromIndex }: KnownMembers,
 ): Promise<SchedulerNode> {
-  const { directory, clock, events, why, connect, restart } = options;
+  const { directory, clock, events, why, versions, connect, restart } = options;
   const transport = await connect();
   const stopping = new AbortController();
   const tracer = new Tracer(directory.identity.nodeId, clock);
@@ -105,7 +107,7 @@ export async function fetchStateBeforeStart(
     startedNode: fetchAndRestart(),
     cancel: () => stopping.abort(),
     describeWait: () =>
-      `${why.message}, and this disk has no intact copy: waiting for a state transfer from ${names}${formatTransportProblem(transport)}`,
+      `${why.message}, and this disk has no intact copy: waiting for a state transfer from ${names}${formatProblem(transport.connectionProblem() ?? versions.problem)}`,
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),
     tracer,
@@ -118,10 +120,7 @@ export async function fetchStateBeforeStart(
   return node;
 }
 
-function formatTransportProblem(transport: Transport): string {
-  const problem = transport.connectionProblem();
-  return problem === null ? '' : `; ${problem}`;
-}
+const formatProblem = (problem: string | null): string => (problem === null ? '' : `; ${problem}`);
 
 /**
  * Installs the fetched state. The log is kept if it contains the state's last entry. Otherwise it is discarded, as

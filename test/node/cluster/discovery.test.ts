@@ -21,6 +21,7 @@ function discover(network: MemoryNetwork, nodeId: NodeId, instance = 'i1', wants
     transport: network.join(memberId(self.nodeId, self.instance)),
     clock: systemClock,
     digest: (text) => text,
+    onClusterLevel: () => {},
     onWaiting: (nodeIds) => waitedFor.push(`${nodeId} for ${nodeIds.join()}`),
   });
 }
@@ -56,6 +57,7 @@ test('discovery joins an existing cluster when one of its members responds', asy
     nodeId: 'n2' as NodeId,
     instance: 'i1' as InstanceId,
     clusterId: 'c7' as ClusterId,
+    view: { isLeader: false, index: 1, members: [] },
   };
   member.listen({ received() {}, unreachable() {}, absent() {}, onDiscovery: () => member.broadcast(reply) });
   const found: DiscoveredCluster | null = await discover(network, 'n1' as NodeId).found;

@@ -91,13 +91,6 @@ test('a replayed join request is not admitted by a leader that has restarted sin
   assert.deepEqual(later.memberAdmitted, []);
 });
 
-test('a join request from an older version, which echoes no challenge, is rejected with a reason', () => {
-  const leader = createNode('n1', 3);
-  leader.handler.handleDiscovery({ state: 'empty', nodeId: 'w1', instance: 'i1', sees: {}, wants: 'worker' });
-  assert.deepEqual(leader.memberAdmitted, []);
-  assert.match(leader.refused.join(), /contains no challenge response/);
-});
-
 test('a node that was removed while running does not request to join again', () => {
   const senderNode = createNode('w1', 1);
   senderNode.setMembers([LEADER, { ...LEADER, nodeId: 'w1' as never }]);

@@ -69,7 +69,7 @@ test('a leader that advertises no HTTP URL still broadcasts member statuses, and
   assert.deepEqual(sent, ['n2/b']);
   const [, other = assert.fail()] = members;
   for (const wildcard of ['http://0.0.0.0:8000', 'http://[::]:8000/x']) peerStatuses.recordUrl(other, wildcard);
-  assert.equal(peerStatuses.get(other).httpUrl, null, 'a wildcard URL from an older version is ignored');
+  assert.equal(peerStatuses.get(other).httpUrl, null, 'a wildcard URL is ignored');
   peerStatuses.recordUrl(other, 'http://n2:8000');
   assert.equal(peerStatuses.get(other).httpUrl, 'http://n2:8000');
 });

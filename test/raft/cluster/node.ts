@@ -24,6 +24,7 @@ export interface TestNode {
   /** How often the node has started. Each start creates a new core. */
   starts: number;
   featureLevel: number;
+  oldestLevel?: number;
 }
 
 export const memberOf = (name: string, instance = 1): MemberId =>
@@ -49,7 +50,8 @@ export function createNode(name: string, configuration: Configuration): TestNode
 /** Starts a node from its disk. `recovering` means that the guard file shows that the log has lost entries. */
 export function startNode(node: TestNode, recovering = false, timings = TIMINGS): void {
   node.starts += 1;
-  node.core = createRaftCore(loadInitialState(node.disk, node.id, recovering, node.featureLevel), timings);
+  const start = loadInitialState(node.disk, node.id, recovering, node.featureLevel);
+  node.core = createRaftCore({ ...start, oldestLevel: node.oldestLevel ?? 1 }, timings);
 }
 
 export function crashNode(node: TestNode): void {

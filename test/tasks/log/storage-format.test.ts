@@ -7,6 +7,7 @@ import type { TaskChanges, TaskDraft } from '../../../src/tasks/decide/command.t
 import { decideChange, decideCreate } from '../../../src/tasks/decide/decide.ts';
 import { applyEntry, type LogDecision } from '../../../src/tasks/log/entry.ts';
 import { decodeEntry, encodeDecision, joinEncodedDecisions } from '../../../src/tasks/log/entry-codec.ts';
+import { OLDEST_RUNNING_LEVEL } from '../../../src/tasks/log/entry-version.ts';
 import type { TaskId } from '../../../src/tasks/task.ts';
 import { createSeededRandom } from '../../store/log-image.ts';
 import { InMemoryEntities } from '../in-memory-entities.ts';
@@ -16,16 +17,10 @@ const TASK_ID = '127434563994517504' as TaskId;
 const DRAFT_COUNT = 1_000;
 
 /**
- * Hashes of everything that is stored for the drafts below, by entry version. They must never change, because members
- * of different versions compare state hashes. The drafts have no fields newer than version 9.
+ * The hash of everything that the previous release stores for the drafts below. This version must store the same at that
+ * level, because members of both compare state hashes.
  */
-const EXPECTED_HASHES: Readonly<Record<number, string>> = {
-  5: 'd98b8e4c75e24c9d',
-  6: '367f17f724b30084',
-  7: '71586dd8f6f8432d',
-  8: '5ce3e9f62ecaf255',
-  9: 'bb4e4faabacf9f0a',
-};
+const EXPECTED_HASH = '3aeaf877e4830b6e';
 
 /** Default values, other values, and null, which resets a field. Fields that are not listed are absent. */
 const VALUES: { readonly [K in keyof TaskDraft]?: readonly TaskDraft[K][] } = {
@@ -70,39 +65,32 @@ const randomFields = (below: (count: number) => number): TaskChanges =>
     ),
   );
 
-test('the stored form of creations and updates is unchanged for every entry version', () => {
-  const stored: Record<number, string> = {};
-  for (const version of [5, 6, 7, 8, 9]) {
-    const below = createSeededRandom(version);
-    const hash = createHash('sha256');
-    const context = { logTimeMs: 0, planner: schedulePlanner, by: 'test', level: version, limits: { mail: {} } };
-    for (let createdCount = 0; createdCount < DRAFT_COUNT; ) {
-      const state = new InMemoryEntities();
-      const store = (decision: LogDecision, atMs: number) => {
-        // Version 5 entries are still read, but no longer written. They had no compact forms.
-        const events = decision.events.map(({ plan: _plan, ...event }) => event);
-        const encoded = version === 5 ? JSON.stringify({ ...decision, events }) : encodeDecision(decision, version);
-        const text = joinEncodedDecisions(version, atMs, [encoded]);
-        const entry = decodeEntry(text);
-        assert.ok(entry.ok);
-        applyEntry(state, entry.value);
-        const task = state.task(TASK_ID);
-        assert.ok(task);
-        hash.update(text).update(encodeTaskDefinition(task));
-        return task;
-      };
-      const idempotency = below(4) === 0 ? { key: 'k', fingerprint: 'f' } : null;
-      const command = { type: 'CreateTask', draft: draft(randomFields(below)), idempotency } as const;
-      const created = decideCreate(command, TASK_ID, { ...context, nowMs: START_MS });
-      // Some drafts are invalid, such as an instant with restrictions.
-      if (!created.ok) continue;
-      createdCount += 1;
-      const task = store(created.value, START_MS);
-      const change = { type: 'UpdateTask', taskId: TASK_ID, version: null, changes: randomFields(below) } as const;
-      const changed = decideChange(change, task, [], { ...context, nowMs: START_MS + 1_000 });
-      if (changed.ok) store(changed.value, START_MS + 1_000);
-    }
-    stored[version] = hash.digest('hex').slice(0, 16);
+test('the stored form of creations and updates is that of the previous release', () => {
+  const below = createSeededRandom(1);
+  const hash = createHash('sha256');
+  const context = { logTimeMs: 0, planner: schedulePlanner, by: 'test', limits: { mail: {} } };
+  for (let createdCount = 0; createdCount < DRAFT_COUNT; ) {
+    const state = new InMemoryEntities();
+    const store = (decision: LogDecision, atMs: number) => {
+      const text = joinEncodedDecisions(OLDEST_RUNNING_LEVEL, atMs, [encodeDecision(decision)]);
+      const entry = decodeEntry(text);
+      assert.ok(entry.ok);
+      applyEntry(state, entry.value);
+      const task = state.task(TASK_ID);
+      assert.ok(task);
+      hash.update(text).update(encodeTaskDefinition(task));
+      return task;
+    };
+    const idempotency = below(4) === 0 ? { key: 'k', fingerprint: 'f' } : null;
+    const command = { type: 'CreateTask', draft: draft(randomFields(below)), idempotency } as const;
+    const created = decideCreate(command, TASK_ID, { ...context, nowMs: START_MS });
+    // Some drafts are invalid, such as an instant with restrictions.
+    if (!created.ok) continue;
+    createdCount += 1;
+    const task = store(created.value, START_MS);
+    const change = { type: 'UpdateTask', taskId: TASK_ID, version: null, changes: randomFields(below) } as const;
+    const changed = decideChange(change, task, [], { ...context, nowMs: START_MS + 1_000 });
+    if (changed.ok) store(changed.value, START_MS + 1_000);
   }
-  assert.deepEqual(stored, EXPECTED_HASHES);
+  assert.equal(hash.digest('hex').slice(0, 16), EXPECTED_HASH);
 });

@@ -127,6 +127,6 @@ function rebuildExpectation(entities: EntityStore, task: Task): boolean {
   if (dueAtMs === null) return false;
   const planner = createCalendarPlanner(schedulePlanner, () => calendars);
   const watch = nextDeadlineWatch(task, Math.min(logTimeMs, dueAtMs - 1), planner);
-  if (watch !== null) storeSuccessDeadline(entities, { type: 'SuccessExpected', taskId, watch }, ENTRY_VERSION);
+  if (watch !== null) storeSuccessDeadline(entities, { type: 'SuccessExpected', taskId, watch });
   return watch !== null;
 }

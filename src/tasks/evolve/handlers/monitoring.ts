@@ -8,7 +8,7 @@ import { appendRecord, buildTaskHistory } from '../task-history.ts';
 
 /** Success deadlines, outages and cluster problems, and the notifications about them. */
 export const monitoringHandlers = {
-  SuccessExpected: (state, event, { version }) => storeSuccessDeadline(state, event, version),
+  SuccessExpected: storeSuccessDeadline,
   SuccessMissed(state, { type, taskId, isTold }, { by, atMs, version }) {
     const task = requireTask(state, taskId);
     state.putTask({ ...task, records: appendRecord(buildTaskHistory(task, version), { atMs, type, by }, version) });

@@ -2,7 +2,7 @@ import { destinationOf } from '../callbacks/destination.ts';
 import { type EntityStore, requireTask } from '../entities.ts';
 import { type Execution, hasOpenAttempt } from '../execution.ts';
 import { APPLIES_SINCE } from '../log/old-entries/rules.ts';
-import { countFailedRun } from './failed-runs.ts';
+import { countFailedRun } from '../notifications/failed-runs.ts';
 
 /**
  * Records the failures of a recurring task across its runs, for the alert in `stalled-runs.ts`. The next run can

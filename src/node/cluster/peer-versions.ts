@@ -1,0 +1,77 @@
+import type { Clock } from '../../lib/base/clock.ts';
+import { setNewest } from '../../lib/collections/recent-map.ts';
+import type { DataDirectory } from '../../store/data-directory.ts';
+import { selectStoreFormatVersion } from '../../store/store-format.ts';
+import { ENTRY_VERSION, OLDEST_RUNNING_LEVEL } from '../../tasks/log/entry-version.ts';
+import type { PeerVersions } from '../../transport/transport.ts';
+import type { ClusterEvents } from './events.ts';
+import { ANNOUNCEMENT_TTL_MS, OUTDATED_PEERS_MAX } from './limits.ts';
+
+interface PeerVersionFilterOptions {
+  /** Its format shows the highest feature level that this node has seen in its cluster. */
+  readonly directory: Pick<DataDirectory, 'format'>;
+  /** Whether the node has started without data. */
+  readonly isEmpty: boolean;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly events: Pick<ClusterEvents, 'membershipProblemFound'>;
+}
+
+const formatAt = (featureLevel: number): number => selectStoreFormatVersion({ featureLevel });
+const OLDEST_RUNNING_FORMAT = formatAt(OLDEST_RUNNING_LEVEL);
+
+/**
+ * A node hears only the previous release and later ones, and no peer that cannot read its log. To Raft, the others are
+ * behind a partition, which is safe. A leader relies on this when it raises an old level (`startLeaderTerm`).
+ */
+export class PeerVersionFilter implements PeerVersions {
+  readonly level = ENTRY_VERSION;
+  readonly #options: PeerVersionFilterOptions;
+  /** When each outdated node last sent a message. */
+  readonly #ignoredAtMs = new Map<string, number>();
+
+  constructor(options: PeerVersionFilterOptions) {
+    this.#options = options;
+  }
+
+  admit(nodeId: string, level: number | undefined): boolean {
+    if (this.#isSupported(level)) {
+      this.#ignoredAtMs.delete(nodeId);
+      return true;
+    }
+    const { clock, events } = this.#options;
+    const isKnown = this.#listIgnored().includes(nodeId);
+    setNewest(this.#ignoredAtMs, nodeId, clock.monotonicMs(), OUTDATED_PEERS_MAX);
+    if (!isKnown) events.membershipProblemFound(this.#describe([nodeId]));
+    return false;
+  }
+
+  /** Names the outdated nodes that are running, and the remedy. Null if there are none. */
+  get problem(): string | null {
+    const nodeIds = this.#listIgnored();
+    return nodeIds.length === 0 ? null : this.#describe(nodeIds);
+  }
+
+  #isSupported(level: number | undefined): boolean {
+    const { format } = this.#options.directory;
+    // The previous release names no level in its frames, and neither do older ones. Only the level of the cluster
+    // tells them apart. Delete this case when OLDEST_RUNNING_LEVEL is 20.
+    if (level === undefined) return format === OLDEST_RUNNING_FORMAT;
+    return level >= OLDEST_RUNNING_LEVEL && formatAt(level) >= format;
+  }
+
+  #listIgnored(): readonly string[] {
+    const sinceMs = this.#options.clock.monotonicMs() - ANNOUNCEMENT_TTL_MS;
+    return [...this.#ignoredAtMs].flatMap(([nodeId, atMs]) => (atMs > sinceMs ? [nodeId] : [])).sort();
+  }
+
+  #describe(nodeIds: readonly string[]): string {
+    const { directory, isEmpty } = this.#options;
+    const names = nodeIds.join(', ');
+    const ignored = `the older xcron on ${names} is ignored`;
+    if (directory.format >= OLDEST_RUNNING_FORMAT)
+      return `${ignored}, because it cannot read the log of this cluster. Start ${names} on this version`;
+    if (isEmpty)
+      return `${ignored}, because an empty node joins only after a member runs this version. Upgrade the cluster first, or start this node on the version of the cluster`;
+    return `${ignored}, because a rolling upgrade needs a cluster that has finished its upgrade to the previous release. Stop all nodes and start them on this version, or start this node on its old version again`;
+  }
+}
