@@ -6,6 +6,7 @@ import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../../lib/t
 import { UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import {
+  findRenameError,
   getSetting,
   indexSettingsByTomlKey,
   isLocalPath,
@@ -98,7 +99,8 @@ export function readConfigurationFile(path: string, text: string): FileSettings 
       if (typeof value !== 'boolean')
         problems.push(`${from}: ${key} is ${describeType(value)}; allowed: true or false`);
     } else if (obsoleteNote === undefined) {
-      problems.push(`${from}: unknown key ${shown}${suggestKey(key)}; allowed: ${KEYS.join(', ')}`);
+      const unknown = `unknown key ${shown}${suggestKey(key)}; allowed: ${KEYS.join(', ')}`;
+      problems.push(`${from}: ${findRenameError(key, toTomlKey) ?? unknown}`);
     }
   }
   if (keys.some(([key, value]) => key === RELATIVE_PATHS && value === true)) {
