@@ -77,10 +77,6 @@ function sendRequest(url: string, token: string, { method, path, body, headers }
       headers: { ...headers, ...content, authorization: `Bearer ${token}` },
     });
     request.on('error', (cause) => reject(new Error(`${method} ${path} failed`, { cause })));
-    request.on('upgrade', ({ statusCode = 0 }, socket) => {
-      socket.destroy();
-      resolve({ status: statusCode, text: '' });
-    });
     request.on('response', (response) => {
       const { statusCode: status = 0 } = response;
       const isStream = response.headers['content-type']?.startsWith('text/event-stream') === true;

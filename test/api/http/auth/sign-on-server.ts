@@ -93,6 +93,6 @@ export function openRequest(
   const content = payload === '' ? {} : { 'content-type': 'application/json', 'content-length': payload.length };
   return new Promise((resolve, reject) => {
     const sent = request(url, { method, agent, headers: { ...headers, ...content } });
-    sent.on('response', resolve).on('upgrade', resolve).on('error', reject).end(payload);
+    sent.on('response', resolve).on('error', reject).end(payload);
   });
 }
