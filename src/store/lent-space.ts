@@ -20,11 +20,14 @@ const OWN_GROWTH_FACTOR = 1.1;
 
 export function trackLentSpace(
   last: SpaceRecord | null,
-  disk: DiskStatus,
+  disk: Omit<DiskStatus, 'lentBytes'>,
   unfinishedTasks: number,
   nowMs: number,
 ): { readonly record: SpaceRecord; readonly lentBytes: number } {
-  const { spaceBytes, capacityBytes, loadBytes, fitsSnapshot } = assessDisk(disk, { unfinishedTasks });
+  const { spaceBytes, capacityBytes, loadBytes, fitsSnapshot } = assessDisk(
+    { ...disk, lentBytes: 0 },
+    { unfinishedTasks },
+  );
   const isEnough = loadBytes <= DELETE_SHARE * capacityBytes;
   const fresh = { periodStartMs: nowMs, bytes: spaceBytes, previousBytes: 0, loadBytes };
   // The rule leaves room for a snapshot. If that is missing at first sight, other files may have just taken it.

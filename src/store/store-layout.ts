@@ -15,13 +15,13 @@ export const lockPath = (directory: string): string => join(directory, 'lock.db'
 /** Recent elections and lifecycle events, for the debugger. Nothing else depends on this file. */
 export const journalPath = (directory: string): string => join(directory, 'journal');
 
-/** When the node last ran and had a leader, for the length of a downtime. Older versions ignore this file. */
+/** When the node last ran and had a leader, for the length of a downtime. */
 export const presencePath = (directory: string): string => join(directory, 'presence');
 
-/** How much disk space the node had recently (`lent-space.ts`). Older versions ignore this file. */
+/** How much disk space the node had recently (`lent-space.ts`). */
 export const spaceRecordPath = (directory: string): string => join(directory, 'disk-space');
 
-/** A marker file that exists while an alert about a full disk is unresolved. Older versions ignore this file. */
+/** A marker file that exists while an alert about a full disk is unresolved. */
 export const diskAlertPath = (directory: string): string => join(directory, 'disk-full-alert');
 
 /** The legacy log file, which exists if the node was started in a data directory of the original xcron. */

@@ -22,8 +22,7 @@ export interface ActorSnapshot {
   readonly transitions: readonly ActorTransition[];
 }
 
-/** `unsupported`: the cluster has a member of a version that does not report its actors. */
 export type MemberActors =
   | { readonly status: 'ok'; readonly actors: readonly ActorSnapshot[] }
   /** `actors` is the last report of a member that was shutting down. */
-  | { readonly status: 'unreachable' | 'unsupported'; readonly actors?: readonly ActorSnapshot[] };
+  | { readonly status: 'unreachable'; readonly actors?: readonly ActorSnapshot[] };

@@ -7,10 +7,7 @@ export interface TracePage {
   /** The number of records that were dropped or did not fit in the page. */
   readonly skipped: number;
   readonly lines: readonly (StepRecord | TransitionRecord)[];
-  /**
-   * Set if a query was applied: the number of the last live record that was examined, or 0 for a past time range. Older
-   * nodes ignore the query and do not set it.
-   */
+  /** Set if a query was applied: the number of the last live record that was examined, or 0 for a past time range. */
   readonly filteredThrough?: number;
   /** The newest live step, if the query omitted it as a heartbeat. It has the current state of an idle node. */
   readonly lastHeartbeat?: StepRecord;

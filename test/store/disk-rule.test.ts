@@ -92,11 +92,6 @@ test('an empty node on a disk of 500 GB with 3 GB free is ok', () => {
   assert.equal(gradeOf({ total: 500_000, other: 497_000, state: 1, log: 17 }, { isAuto: true }), 'ok');
 });
 
-test('a member on 0.6.0 is never full, because its shortage may be recent', () => {
-  const { lentBytes: _, ...released } = createDisk({ state: 300 });
-  assert.equal(assessDisk(released, { unfinishedTasks: 0, isAuto: true }).grade, 'short');
-});
-
 test('the copy of a backup does not move the leadership to an equal disk', () => {
   const leader = createDisk({ state: 285, temporary: 285 });
   assert.equal(isBetterLeader(createDisk({ state: 285 }), leader, { unfinishedTasks: 0 }), false);

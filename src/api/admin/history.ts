@@ -168,7 +168,7 @@ function withDowntime(cause: string | null, record: ClusterRecord): string | nul
   if (downtime === null) return cause;
   const { fromMs, untilMs, absences } = downtime;
   const hasLostContact = record.type === 'leader' && record.cause === 'silent';
-  // Up to 0.7.0, a winner counted from the last message that it had read, which after a stall may be an old one.
+  // A record stored up to 0.7.0 counts from the last message that the winner had read, which may predate a stall.
   if (hasLostContact && untilMs - fromMs < 1_000 && absences.length === 0) return cause;
   // The previous leader may have been healthy.
   const wasWinnerAbsent = hasLostContact && absences.some(({ nodeId }) => nodeId === record.nodeId);

@@ -46,7 +46,7 @@ export const clusterProblemSchema = closedObject({
 
 export const clusterProblemsSchema = Type.Optional(
   Type.Array(clusterProblemSchema, {
-    description: 'The cluster problems, oldest first. Absent for a scoped token, and below feature level 11.',
+    description: 'The cluster problems, oldest first. Absent for a scoped token.',
   }),
 );
 

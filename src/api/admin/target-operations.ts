@@ -115,7 +115,7 @@ const targetSchema = closedObject({
   ),
   queued: Type.Optional(
     countSchema(
-      'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry, and while the leader runs a version without queues.',
+      'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry.',
     ),
   ),
   queues: Type.Optional(queuesSchema),

@@ -39,7 +39,7 @@ const changedSchema = closedObject({
 });
 
 /** The errors that any write operation can return. */
-const OPERATION_ERRORS: readonly AdminErrorCode[] = ['operation_refused', 'feature_level_too_low', 'outcome_unknown'];
+const OPERATION_ERRORS: readonly AdminErrorCode[] = ['operation_refused', 'outcome_unknown'];
 
 const submitOperation = (
   operation: ClusterOperation,

@@ -1,10 +1,7 @@
 import { NAMESPACE_PATTERN } from '../../tasks/namespaced-key.ts';
 import type { ApiRoute } from './route.ts';
 
-/**
- * The format of a namespace name. Each namespace has its own tasks and keys. The namespace is part of the path, so that
- * an xcron version without namespaces responds with 404 instead of using another task with the same key.
- */
+/** The format of a namespace name. Each namespace has its own tasks and keys. */
 
 export { NAMESPACE_PATTERN };
 export const NAMESPACE_FORMAT_MESSAGE =

@@ -38,7 +38,7 @@ export function parseDuration(text: string): number | null {
   return length > 0 && length === text.length ? ms : null;
 }
 
-/** Released clients expect only these units in responses. */
+/** Clients expect only these units in responses. */
 const RESPONSE_UNITS_MS = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
 
 /** Formats a duration in the largest unit that gives a whole number, so that each duration has one canonical form. */

@@ -23,7 +23,6 @@ export function parseRunHeaders(header: (name: string) => string | undefined, de
     id: header('webhook-id') ?? '',
     taskId: header('xcron-task-id') ?? '',
     scheduledAt: new Date(scheduledAt),
-    // Older nodes do not send `xcron-planned-at`.
     plannedAt: new Date(header('xcron-planned-at') ?? scheduledAt),
     nominalAt: new Date(header('xcron-nominal-at') ?? scheduledAt),
     lastSuccessAt: lastSuccess === undefined ? null : new Date(lastSuccess),

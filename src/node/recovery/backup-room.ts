@@ -2,7 +2,7 @@ import { assessDisk, DELETE_SHARE, type DiskStatus, hasRoom, RECOVERED_SHARE } f
 import { type DiskUsage, getReserveBytes } from '../../store/disk-space.ts';
 
 /** The disk of the data directory, and the work that it must hold. */
-export interface DataDisk extends DiskStatus {
+export interface DataDisk extends Omit<DiskStatus, 'lentBytes'> {
   readonly usage: DiskUsage;
   readonly unfinishedTasks: number;
 }

@@ -60,7 +60,7 @@ export type WriteCommand = CreateTask | PutTask;
 export type BulkItemOutcome =
   | (Omit<Extract<SubmitOutcome, { outcome: 'committed' }>, 'task'> & {
       readonly taskId: TaskId;
-      /** The due time of a new task, if its first run is pending. Older leaders omit it. */
+      /** The due time of a new task, if its first run is pending. */
       readonly firstAtMs?: number;
     })
   | Exclude<SubmitOutcome, { outcome: 'committed' }>;
@@ -69,7 +69,6 @@ export type OperationRefusalCode =
   | 'member_not_found'
   | 'would_lose_majority'
   | 'would_leave_no_sender'
-  | 'feature_level_too_low'
   | 'token_exists'
   | 'version_mismatch'
   | 'request_completed'

@@ -52,7 +52,7 @@ export interface WorkerBacklog {
   /** The part of `depth` whose job type no connected worker declares. Absent if there is none. */
   readonly undeclared?: number;
   readonly oldestDueAtMs: number | null;
-  /** The number of worker processes that poll. Workers of the Upgrade protocol count only in `slots`. */
+  /** The number of worker processes that poll. In-process workers count only in `slots`. */
   readonly pollers: number;
   readonly slots: number;
 }

@@ -82,9 +82,6 @@ export function stripCalendarEvents(stored: string): string {
   return joinParts(daysOff, workdays, '');
 }
 
-/** Whether the calendar has workdays or events, which need entry version 10. */
-export const hasWorkdaysOrEvents = (stored: string): boolean => stored.includes(';');
-
 /** Returns the last day off or workday as a date. Omitted events do not count. */
 export function findLastCalendarDate(stored: string): string {
   const [daysOff, workdays] = splitParts(stored);

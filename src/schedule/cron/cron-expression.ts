@@ -274,9 +274,7 @@ function parseStepped(field: FieldContext, base: string, start: number, step: nu
   return from.ok ? ok(openStep(rule, from.value, step)) : from;
 }
 
-/**
- * For weekdays the range end is explicit, because members with an earlier version would otherwise count Sunday twice.
- */
+/** For weekdays the range end is explicit, so that Sunday, which is both 0 and 7, is not counted twice. */
 function openStep(rule: CronFieldRule, from: number, step: number): string {
   return rule === DAY_OF_WEEK_RULE ? steppedRange(from, Math.max(from, rule.cycleMax), step) : `${from}/${step}`;
 }

@@ -123,7 +123,7 @@ export type ClusterOperation =
     }
   /**
    * Creates or replaces a holiday calendar. `days` is the result of `encodeCalendar`, and the audit log omits it. The
-   * events are dropped during an upgrade from entry version 9, and if they exceed `CALENDARS_EVENTS_CHARS_MAX`.
+   * events are dropped if they exceed `CALENDARS_EVENTS_CHARS_MAX`.
    */
   | { readonly type: 'set-calendar'; readonly name: string; readonly days?: string; readonly expected?: string }
   /** Both operations require the stored form `expected`, if given. It is empty for a calendar that must not exist. */

@@ -16,7 +16,7 @@ export function checkConditions(expected: PutTask['version'], task: TaskSummary 
 
 function toConditions(expected: PutTask['version']): RequestConditions {
   if (typeof expected === 'number') return { match: [{ version: expected }] };
-  return expected === 'any' ? { match: 'any' } : (expected ?? {});
+  return expected ?? {};
 }
 
 const matchesAny = (versions: NonNullable<RequestConditions['match']>, task: TaskSummary | undefined): boolean =>

@@ -14,7 +14,7 @@ import { type CommandId, formatCommandResultKey, NO_TASK } from './command.ts';
 
 /** What is stored under a command id or a request id. */
 export type CommandResult =
-  /** `version` is null for a creation, and for a change by an older leader. */
+  /** `version` is null for a creation, and for a change that was stored before entry version 8. */
   | { readonly kind: 'task'; readonly taskId: TaskId; readonly version: number | null }
   /** `response` is null if it was too large to store. */
   | { readonly kind: 'response'; readonly response: string | null };

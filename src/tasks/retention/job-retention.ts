@@ -5,7 +5,7 @@ import type { RetentionSettings } from './retention-policy.ts';
 
 /** Stands for the cluster's `finished_jobs` in the index of finished jobs, so that a change of it rewrites no row. */
 const CLUSTER_JOB_RETENTION = 0;
-/** Stands for `finished_http_tasks` likewise. To an older node that receives the index, it is an age that never ends. */
+/** Stands for `finished_http_tasks` likewise. The stored index contains this value. */
 const CLUSTER_HTTP_TASK_RETENTION = 1e15;
 
 /**

@@ -109,12 +109,11 @@ export function toRetentionJson(settings: RetentionSettings | undefined) {
     age: ageMs === null ? null : serializeRetentionAge(ageMs),
     dead_letters: serializeRetentionAge(deadLettersMs),
     finished_tasks: serializeRetentionAge(finishedTasksMs),
-    // Older versions of `xcron apply` and of the nodes reject the field, so it is absent unless it is set.
     ...(settings?.finishedJobsMs !== undefined && { finished_jobs: serializeRetentionAge(settings.finishedJobsMs) }),
   };
 }
 
-/** The settings that `xcron apply` of 0.5 would reject, so that its `export --all` must not find them in `retention`. */
+/** The settings that `GET /v1/installation` returns in `extended_retention`. */
 export const toExtendedRetentionJson = ({ finishedHttpTasksMs, size }: RetentionSettings = {}) => ({
   ...(finishedHttpTasksMs !== undefined && { finished_http_tasks: serializeRetentionAge(finishedHttpTasksMs) }),
   ...(size !== undefined && { size: serializeSizeLimit(size) }),

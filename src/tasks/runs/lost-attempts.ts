@@ -8,8 +8,8 @@ import type { Task } from '../task.ts';
  * Decides on an attempt that was lost with a node in whose process its handler may run. The handler may have crashed
  * that process, so only the first losses are free. From the second on, the retry has a random delay: runs that were lost
  * with such a poison job would otherwise restart with it every time, and use up their attempts too.
- * The attempt of a worker that polls is lost only if no renewal of its lease is recorded. With an embedded handler or
- * the upgrade protocol, it is lost whenever its node fails. A loss that is not free fails with `node_lost`.
+ * The attempt of a worker that polls is lost only if no renewal of its lease is recorded. With an embedded handler,
+ * it is lost whenever its node fails. A loss that is not free fails with `node_lost`.
  */
 export function decideLostAttempt(
   task: Task,

@@ -222,7 +222,7 @@ test('export --all names what the file cannot reproduce', async (t) => {
 });
 
 test('a file changes the size limit only if it names another one, and older commands see no new setting', async (t) => {
-  const disk = { totalBytes: 6e9, freeBytes: 6e9, stateBytes: 0 };
+  const disk = { totalBytes: 6e9, freeBytes: 6e9, stateBytes: 0, lentBytes: 0 };
   const settingsOf = () => ({ readHost: () => ({ disk, certificateExpiresAtMs: null }) });
   const { served, cli, send, apply } = await startCluster(t, ['n1'], START_MS, { settingsOf });
   await served.clock.advance(3_000);

@@ -99,8 +99,7 @@ test('only auto deletes below its limit, and only if a quorum reports a lasting 
   await setDisks([TINY, TINY, TINY], 70_000);
   await setDisks([EMPTY, EMPTY, EMPTY], 2_000);
   await operate('set-retention', { size: 'auto' });
-  const { lentBytes: _, ...released } = TINY;
-  for (const other of [EMPTY, null, released, { ...TINY, lentBytes: 1e9 }]) await setDisks([TINY, other, EMPTY], 7_000);
+  for (const other of [EMPTY, null, { ...TINY, lentBytes: 1e9 }]) await setDisks([TINY, other, EMPTY], 7_000);
   assert.equal(await countTasks(), 20);
   await setDisks([TINY, TINY, EMPTY], 12_000);
   assert.equal(await countTasks(), 11);

@@ -37,14 +37,14 @@ test('the RPC parser rejects a disk status unless all its sizes are numbers', ()
       httpUrl: 'http://n1.test',
       host: { disk, certificateExpiresAtMs: null },
     });
-  const sizes = { freeBytes: 2 ** 62, totalBytes: 2 ** 63, stateBytes: 1 };
+  const sizes = { freeBytes: 2 ** 62, totalBytes: 2 ** 63, stateBytes: 1, lentBytes: 0 };
   const usage = { usedBytes: 1, snapshotBytes: 1, logBytes: 1, temporaryBytes: 0 };
-  for (const disk of [null, sizes, { ...sizes, usage, lentBytes: 1 }]) assert.notEqual(parse(disk), null);
+  for (const disk of [null, sizes, { ...sizes, usage }]) assert.notEqual(parse(disk), null);
   for (const disk of [
     undefined,
     'full',
     { ...sizes, usage: null },
-    ...[...Object.keys(sizes), 'lentBytes'].map((name) => ({ ...sizes, [name]: '1' })),
+    ...Object.keys(sizes).map((name) => ({ ...sizes, [name]: '1' })),
     ...Object.keys(usage).map((name) => ({ ...sizes, usage: { ...usage, [name]: '1' } })),
   ])
     assert.equal(parse(disk), null, JSON.stringify(disk));

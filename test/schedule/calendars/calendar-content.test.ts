@@ -7,7 +7,6 @@ import {
   decodeCalendar,
   encodeCalendar,
   findLastCalendarDate,
-  hasWorkdaysOrEvents,
   parseCalendarDays,
   stripCalendarEvents,
 } from '../../../src/schedule/calendars/calendar-content.ts';
@@ -19,7 +18,6 @@ test('a calendar without workdays and events keeps the stored form of entry vers
   const content = { daysOff, workdays: [], events: [] };
   assert.equal(encodeCalendar(content), DAYS);
   assert.deepEqual(decodeCalendar(DAYS), content);
-  assert.equal(hasWorkdaysOrEvents(DAYS), false);
 });
 
 test('workdays and events survive encoding, and omitted events do not extend a calendar', () => {

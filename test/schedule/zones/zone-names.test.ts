@@ -5,7 +5,7 @@ import { findZone } from '../../../src/schedule/zones/time-zone.ts';
 import { findZonesByAlias } from '../../../src/schedule/zones/zone-aliases.ts';
 import { createScheduleContext, mustParseSchedule, mustRejectSchedule } from '../schedule-fixtures.ts';
 
-/** Schedules with a trailing time zone, each with the prefix form that released versions support. */
+/** Schedules with a trailing time zone, each with its prefix form. */
 const TRAILING_ZONES: readonly (readonly [string, string])[] = [
   ['0 9 * * 1-5 Europe/Berlin', 'CRON_TZ=Europe/Berlin 0 9 * * 1-5'],
   ['0 9 * * 1-5 europe/berlin', 'CRON_TZ=Europe/Berlin 0 9 * * 1-5'],
@@ -47,7 +47,7 @@ const REJECTED_TRAILING_ZONES: readonly (readonly [string, RegExp])[] = [
 ];
 
 describe('trailing time zones', () => {
-  test('a trailing time zone is parsed and stored in the CRON_TZ form that released versions support', () => {
+  test('a trailing time zone is parsed and stored in the CRON_TZ form', () => {
     for (const [line, prefixed] of TRAILING_ZONES)
       assert.deepEqual(mustParseSchedule(line), mustParseSchedule(prefixed), line);
   });

@@ -34,10 +34,8 @@ export const jobViewSchema = closedObject({
   job: Type.String({ description: 'The job type.' }),
   key: nullable('string', 'The key with which the job was enqueued.'),
   run: countSchema('The run that this describes: by default the open or pending one, else the last.'),
-  result_run: Type.Optional(
-    countSchema(
-      'The run to await with `POST /v1/jobs/results`: the follow-up of a running key, if it has one. Older nodes omit it; use `run` then.',
-    ),
+  result_run: countSchema(
+    'The run to await with `POST /v1/jobs/results`: the follow-up of a running key, if it has one.',
   ),
   state: enumSchema(
     JOB_STATES,

@@ -14,14 +14,10 @@ export interface ErrorCatalogueEntry {
   readonly wholeServer?: true;
 }
 
-/** The error codes specific to admin operations, plus `feature_level_too_low`. */
+/** The error codes specific to admin operations. */
 type OperationErrorCode = Exclude<
   AdminErrorCode,
-  | Exclude<RefusalCode, 'feature_level_too_low'>
-  | UnavailableReason
-  | 'outcome_unknown'
-  | 'validation_failed'
-  | 'callback_url_refused'
+  RefusalCode | UnavailableReason | 'outcome_unknown' | 'validation_failed' | 'callback_url_refused'
 >;
 
 /** The error catalogue entries for admin operations. */
@@ -48,13 +44,6 @@ export const ADMIN_OPERATION_ERRORS: Readonly<Record<OperationErrorCode, ErrorCa
     meaning: 'All other nodes that could send callbacks are drained or unreachable. Nothing was changed.',
     remedy:
       'Bring another node back online first, or undrain one. To drain a node anyway, set `accept_no_sender`; callbacks then wait until a node can send them.',
-  },
-  feature_level_too_low: {
-    number: 1040,
-    status: 409,
-    title: 'A member runs a version that is too old',
-    meaning: 'A member still runs a version that cannot read this kind of log entry. Nothing was changed.',
-    remedy: 'Finish the upgrade of all members.',
   },
   operation_refused: {
     number: 1040,

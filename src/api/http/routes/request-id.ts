@@ -106,14 +106,14 @@ async function respondWithTask(
   return task.code === 'task_not_found' ? task : outcomeUnknownError(taskId);
 }
 
-/** Returns null if the response is too large. A large task is recorded by its id, in an error for older nodes. */
+/** Returns null if the response is too large. A large task is recorded by its id. */
 function serializeResponse(result: HandlerResult, isTask: boolean): string | null {
   const text = JSON.stringify(result);
   if (text.length <= RECORDED_RESPONSE_CHARS_MAX) return text;
   if (!isTask || !('body' in result)) return null;
   const { status, body, headers: { etag: _, ...headers } = {} } = result;
   const reference: TaskReference = { taskId: (JSON.parse(body) as { readonly id: TaskId }).id, status, headers };
-  return JSON.stringify({ ...apiError('request_completed', ERROR_CATALOGUE.request_completed.meaning), reference });
+  return JSON.stringify({ reference });
 }
 
 async function replayResponse(
@@ -121,8 +121,8 @@ async function replayResponse(
   node: ApiContext['node'],
 ): Promise<HandlerResult | null> {
   if (record?.kind !== 'response' || record.response === null) return null;
-  const result = JSON.parse(record.response) as HandlerResult & { readonly reference?: TaskReference };
-  return result.reference === undefined ? result : respondWithTask(result.reference, node);
+  const result = JSON.parse(record.response) as HandlerResult | { readonly reference: TaskReference };
+  return 'reference' in result ? respondWithTask(result.reference, node) : result;
 }
 
 /**

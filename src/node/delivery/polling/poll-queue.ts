@@ -250,7 +250,7 @@ export class PollQueue {
     const { receiver, worker, concurrency, jobs: declared, running, waitMs } = poll;
     const queue = this.#queueOf(receiver);
     const group = queue.groups.getOrCreate(declared);
-    // Older workers and relays send none.
+    // The settings are optional in a poll.
     group.jobSettings = poll.jobSettings ?? group.jobSettings;
     const markPresent = (forMs: number): void => {
       const untilMs = this.#clock.monotonicMs() + forMs;

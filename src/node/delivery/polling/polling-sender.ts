@@ -7,13 +7,13 @@ import type { PollQueue } from './poll-queue.ts';
 interface PollingSenderOptions {
   readonly sender: Sender;
   readonly polls: PollQueue;
-  /** The workers that are connected to this node over the Upgrade protocol. */
+  /** The in-process workers of this node. */
   readonly receivers: Pick<LocalWorkers, 'slotsOf'> | undefined;
 }
 
 /** Wraps a sender, and passes the claims for workers that poll to the poll queue instead. */
 export function createPollingSender({ sender, polls, receivers }: PollingSenderOptions): Sender {
-  /** Workers of both protocols can share an app. A waiting poll goes first. */
+  /** Polling and in-process workers can share an app. A waiting poll goes first. */
   const isForPoll = (app: string, { poll, jobType = null }: LeasedRequest['lease']): boolean =>
     poll !== undefined ||
     (polls.isConnected(app, jobType) &&

@@ -15,7 +15,7 @@ export interface JobHold {
 
 interface JobHoldsOptions {
   readonly meta: () => Pick<StateMeta, 'pausedJobs'>;
-  readonly workers: Pick<WorkerDirectory, 'isConnected' | 'hasUpgradeWorker'>;
+  readonly workers: Pick<WorkerDirectory, 'isConnected' | 'hasInProcessWorker'>;
   readonly queues: Pick<RunQueues, 'wake'>;
 }
 
@@ -79,13 +79,13 @@ export class JobHolds {
     if (holds.byJobType.size === 0) this.#byApp.delete(app);
   }
 
-  /** Lifts the holds on undeclared types of apps that have an Upgrade worker now, and drops the holds of unused apps. */
+  /** Lifts the holds on undeclared types of apps that have an in-process worker now, and drops the holds of unused apps. */
   onWorkersChanged(): void {
     const { workers } = this.#options;
     for (const [app, { byJobType, shared }] of this.#byApp) {
       const holds = [...shared.values(), ...byJobType.values()];
       const isUnused = !workers.isConnected(app) && holds.every(({ gate }) => gate.waiting === 0);
-      const isServed = workers.hasUpgradeWorker(app) && holds.some(({ reason }) => reason === 'undeclared');
+      const isServed = workers.hasInProcessWorker(app) && holds.some(({ reason }) => reason === 'undeclared');
       if (isUnused || isServed) this.review(app);
     }
   }

@@ -11,7 +11,7 @@ interface WorkerDirectoryOptions {
   readonly polls: Pick<PollQueue, 'isQuick' | 'slotsOf' | 'prefetchOf' | 'isConnected' | 'workers'> | undefined;
 }
 
-/** Counts the slots of polling and Upgrade workers. With a job type, only the workers that can run it count. */
+/** Counts the slots of polling and in-process workers. With a job type, only the workers that can run it count. */
 export class WorkerDirectory {
   readonly #options: WorkerDirectoryOptions;
 
@@ -47,14 +47,14 @@ export class WorkerDirectory {
     return this.isPolling(app, jobType) || this.of(app, jobType) > 0;
   }
 
-  /** An Upgrade worker declares nothing, so it gets every job type. */
-  hasUpgradeWorker(app: string): boolean {
+  /** An in-process worker declares nothing, so it gets every job type. */
+  hasInProcessWorker(app: string): boolean {
     const { senders, receiverCapacity } = this.#options;
     return senders.nodeIds.some((nodeId) => (receiverCapacity?.slotsAt(nodeId, app) ?? 0) > 0);
   }
 
   hasOnlyPollingWorkers(app: string): boolean {
-    return this.isPolling(app) && !this.hasUpgradeWorker(app);
+    return this.isPolling(app) && !this.hasInProcessWorker(app);
   }
 
   get connected(): ConnectedWorkers {

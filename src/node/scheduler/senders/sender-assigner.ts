@@ -25,7 +25,7 @@ interface SenderAssignerOptions {
  * - The leader sends for every rate limit, because only a single clock can enforce a rate.
  * - If that sender cannot connect, the target or rate limit takes a detour through the next node. An error status or a
  *   missing secret is not a failure to connect.
- * - The leader serves the workers that poll. An Upgrade worker gets its jobs from the node that it is connected to.
+ * - The leader serves the workers that poll. An in-process worker gets its jobs from its own node.
  */
 export class SenderAssigner {
   readonly #options: SenderAssignerOptions;

@@ -18,10 +18,7 @@ export const refusedOutcome = (refusal: Refusal): NotCommitted => ({ outcome: 'r
 
 export const REQUEST_COMPLETED_MESSAGE = 'another copy of this request has completed, so this one has no effect';
 
-const TOO_LARGE = createRefusal(
-  'task_too_large',
-  `a change can have at most ${DECISION_BYTES_MAX} bytes in the log, and fewer during an upgrade`,
-);
+const TOO_LARGE = createRefusal('task_too_large', `a change can have at most ${DECISION_BYTES_MAX} bytes in the log`);
 
 export function toUncommittedOutcome(
   proposed: Extract<ProposeOutcome, { readonly kind: 'refused' | 'unknown' }>,

@@ -81,7 +81,6 @@ export const testNotificationRoute = defineRoute({
     'notification_url_missing',
     'callback_url_refused',
     'callback_headers_refused',
-    'feature_level_too_low',
     'outcome_unknown',
   ],
   async handle(request, context) {

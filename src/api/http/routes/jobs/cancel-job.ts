@@ -45,7 +45,7 @@ export const cancelJobRoute = defineRoute({
       const task = read.value;
       if (task === undefined || !isOneTimeJob(task) || (version ?? 1) > task.version) return respond(false);
       if (version === undefined && task.definition.key !== undefined) {
-        const message = 'this job needs the version from its receipt, which older nodes omit: cancel it by its key';
+        const message = 'this job has a key: send the version from its receipt, or cancel it by its key';
         return apiError('validation_failed', message);
       }
       const isOwned = version === undefined || isOwnedSince(task, version);

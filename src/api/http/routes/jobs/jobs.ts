@@ -67,7 +67,6 @@ const resultSchema = closedObject({
 
 const responseSchema = closedObject({ items: Type.Array(resultSchema) });
 
-/** A header, because a released node would reject an unknown field. */
 const GENERATED_IDS_HEADER: HeaderParameter = {
   name: 'Xcron-Generated-Ids',
   description: `\`true\` if each \`request_id\` serves only the retries of one call. It then lasts ${COMMAND_RESULT_RETENTION_MS / 60_000} minutes instead of a day.`,

@@ -38,9 +38,8 @@ const memberSchema = Type.Object({
   node_id: Type.String({ description: 'The id of the member.' }),
   status: Type.Unsafe<MemberActors['status']>({
     type: 'string',
-    enum: ['ok', 'unreachable', 'unsupported'],
-    description:
-      '`unreachable`: the member did not respond in time. `unsupported`: it was not queried, because the cluster has a member of an older version.',
+    enum: ['ok', 'unreachable'],
+    description: '`unreachable`: the member did not respond in time.',
   }),
   actors: Type.Array(actorSchema, {
     description:

@@ -139,7 +139,6 @@ const backfillTask = defineRoute({
     'task_paused',
     'task_busy',
     'quota_exceeded',
-    'feature_level_too_low',
     'version_mismatch',
     'if_match_refused',
     'update_contended',

@@ -115,7 +115,6 @@ const cancelExecution = defineRoute({
     'task_paused',
     'version_mismatch',
     'if_match_refused',
-    'feature_level_too_low',
     'outcome_unknown',
   ],
   async handle(request, context) {

@@ -179,14 +179,7 @@ const discardRun = defineRoute({
   path: '/v1/tasks/{task_id}/executions/{run}/discard',
   summary: 'Delete a dead letter (a permanently failed run), or a run whose outcome is `unknown`',
   success: { status: 200, description: 'The run is deleted. The response is the current task.', schema: taskSchema },
-  errors: [
-    'task_not_found',
-    'run_not_failed',
-    'version_mismatch',
-    'if_match_refused',
-    'feature_level_too_low',
-    'outcome_unknown',
-  ],
+  errors: ['task_not_found', 'run_not_failed', 'version_mismatch', 'if_match_refused', 'outcome_unknown'],
   handle: createRunHandler('DiscardRun', 200),
 });
 

@@ -7,7 +7,7 @@ import { SENDER_LIMITS } from '../limits.ts';
 import { installHeadNormalizer, type ResponseHeadNormalizer } from '../responses/response.ts';
 import type { Connection } from './connection-pools.ts';
 
-/** An idle connection is pinged after this long, because proxies close idle connections. */
+/** An idle connection is pinged after this long. */
 const PING_INTERVAL_MS = 20_000;
 /** A worker that does not respond to a ping within this time is considered hung or dead. */
 const PING_TIMEOUT_MS = 5_000;
@@ -26,8 +26,8 @@ type WorkersListener = (receiver: string, didCapacityChange: boolean) => void;
 export type LocalWorkers = Pick<ReceiverRegistry, 'onChanged' | 'workers' | 'slotsOf'>;
 
 /**
- * The workers that have opened reverse connections to this node, because they have no reachable address. Each
- * connection carries one callback at a time, so a free connection is a free slot. Several workers can share a name.
+ * The workers that run in the process of this node, and are connected to it by in-memory streams. Each connection
+ * carries one callback at a time, so a free connection is a free slot. Several workers can share a name.
  */
 export class ReceiverRegistry {
   readonly #clock: Clock;
@@ -79,16 +79,16 @@ export class ReceiverRegistry {
   }
 
   /**
-   * Registers a worker's connection. It gets callbacks once it has responded to a first ping, and only while
-   * `isAllowed` returns true. Returns a function that closes the connection after its current callback.
+   * Registers a worker's connection. It gets callbacks once it has responded to a first ping. Returns a function that
+   * closes the connection after its current callback.
    */
-  join(receiver: string, socket: Duplex, isAllowed: () => boolean = () => true): () => void {
+  join(receiver: string, socket: Duplex): () => void {
     // Workers reconnect while this node is shutting down, and a connection would keep the process alive.
     if (this.isClosed) {
       socket.destroy();
       return () => {};
     }
-    const worker = new WorkerConnection(receiver, socket, isAllowed, (closed) => this.drop(closed));
+    const worker = new WorkerConnection(receiver, socket, (closed) => this.drop(closed));
     const all = this.#open.get(receiver) ?? new Set();
     this.#open.set(receiver, all.add(worker));
     this.#ping(worker);
@@ -115,7 +115,7 @@ export class ReceiverRegistry {
   acquire(receiver: string): Connection | null {
     const all = this.#open.get(receiver);
     for (const worker of all ?? []) {
-      if (worker.state !== 'free' || !worker.isAllowed()) continue;
+      if (worker.state !== 'free') continue;
       worker.state = 'taken';
       worker.timer?.cancel();
       // Move the connection to the end of the round robin.
@@ -156,7 +156,7 @@ export class ReceiverRegistry {
     this.#notifyListeners(worker.receiver, true);
   }
 
-  /** Closes each connection after its current callback, so that its worker can connect to another node. */
+  /** Closes each connection after its current callback. */
   close(): void {
     this.isClosed = true;
     for (const all of [...this.#open.values()]) for (const worker of [...all]) this.#closeWhenIdle(worker);
@@ -181,19 +181,12 @@ class WorkerConnection implements Connection {
   hasResponded = false;
   /** Whether the connection closes after its current callback. */
   isClosing = false;
-  readonly isAllowed: () => boolean;
   timer: Timer | null = null;
   readonly #socket: Duplex;
   readonly #responseReader: ResponseHeadNormalizer;
 
-  constructor(
-    receiver: string,
-    socket: Duplex,
-    isAllowed: () => boolean,
-    onClosed: (worker: WorkerConnection) => void,
-  ) {
+  constructor(receiver: string, socket: Duplex, onClosed: (worker: WorkerConnection) => void) {
     this.receiver = receiver;
-    this.isAllowed = isAllowed;
     this.origin = formatReceiverUrl(receiver);
     this.#socket = socket;
     this.#responseReader = installHeadNormalizer(socket, SENDER_LIMITS.responseHeadBytesMax, () =>

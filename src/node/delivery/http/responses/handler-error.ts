@@ -13,7 +13,7 @@ export const sanitizeHandlerError = (
   errorStack: truncateToBytes(redactMessage(errorStack, exposed).toWellFormed(), ERROR_STACK_BYTES_MAX),
 });
 
-/** Reads the headers with which a worker of the upgrade protocol describes a failure. */
+/** Reads the headers with which an in-process worker describes a failure. */
 export function parseFailureHeaders(
   headers: Readonly<Record<string, string | string[] | undefined>>,
   exposed: ExposedSecrets | null,

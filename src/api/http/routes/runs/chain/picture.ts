@@ -101,7 +101,7 @@ export const readChainRoute = defineRoute({
     ),
   }),
   success: { status: 200, description: 'The steps and their runs.', schema: chainSchema },
-  errors: ['task_not_found', 'task_finished', 'task_paused', 'chain_busy', 'chain_blocked', 'feature_level_too_low'],
+  errors: ['task_not_found', 'task_finished', 'task_paused', 'chain_busy', 'chain_blocked'],
   async handle(request, context) {
     const { at, trial } = request.query as { readonly at?: string; readonly trial?: string };
     const bound = at === undefined ? undefined : parseTimeBound(at, context.clock.nowMs());
