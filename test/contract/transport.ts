@@ -73,7 +73,7 @@ export const SAMPLE_MESSAGES: readonly MessageBody[] = [
   { type: 'append', prevIndex: 12, prevTerm: 2, commitIndex: 12, entries: [], quiet: true },
   { type: 'appended', matchIndex: 12 },
   { type: 'append-refused', prevIndex: 9, lastIndex: 4, hintIndex: 4, hintTerm: 1 },
-  // Variants with and without the fields that the last released version does not send.
+  // Variants with and without the optional fields.
   { type: 'heartbeat', round: 7, commitIndex: 8, lastIndex: 12, logLost: false, matchIndex: 9, matchTerm: 2 },
   { type: 'heartbeat', round: 7, commitIndex: 8, lastIndex: 12, logLost: false },
   { type: 'heartbeat-answer', round: 7, durableIndex: 12, appliedIndex: 8, recovering: false, featureLevel: 2 },

@@ -62,7 +62,7 @@ test('an attempt that times out waiting for a slot records the wait and the caus
   );
   sending.stop();
   const scenario = createClaimedScenario();
-  const context = { nowMs: scenario.run(1).scheduledAtMs + 30_000, random: 0, level: 10 };
+  const context = { nowMs: scenario.run(1).scheduledAtMs + 30_000, random: 0 };
   scenario.at(context.nowMs);
   for (const decision of decideOutcome(scenario.task, scenario.run(1), reports[0]?.outcome as AttemptOutcome, context))
     scenario.apply(decision);

@@ -18,7 +18,6 @@ function getAlertSignature(fields: Partial<TaskDraft>): string | undefined {
   const { task, nowMs } = given;
   const appendNotifications = createNotificationAppender(
     {
-      core: { configuration: { members: [], featureLevel: given.version } },
       clock: { nowMs: () => nowMs },
       onFailureUrl: 'https://operator.example/',
       secrets: SECRETS,

@@ -3,14 +3,14 @@ import { startSteppedCluster } from '../../harness/stepped-cluster.ts';
 
 export const PROBLEM_URL = 'http://alerts.test/problems';
 
-export async function start(t, voters, { featureLevel = undefined, ...settings } = {}) {
+export async function start(t, voters, settings = {}) {
   const files = new Map();
   const settingsOf = (nodeId) => ({
     ...settings,
     onProblemUrl: PROBLEM_URL,
     presence: { restored: files.get(nodeId) ?? null, save: (presence) => files.set(nodeId, presence) },
   });
-  const world = startSteppedCluster(voters, undefined, { settingsOf, featureLevel });
+  const world = startSteppedCluster(voters, undefined, { settingsOf });
   const { cluster, clock } = world;
   t.after(world.stop);
   const settle = async () => {

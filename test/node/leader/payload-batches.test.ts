@@ -10,7 +10,6 @@ import type { Replica } from '../../../src/node/replication/replica.ts';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { TaskDraft } from '../../../src/tasks/decide/command.ts';
 import { collectEntityRefs, type LogDecision } from '../../../src/tasks/log/entry.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { decideOutcome } from '../../../src/tasks/runs/outcome.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { openMemoryProjection } from '../../sim/memory/memory-projection.ts';
@@ -44,7 +43,6 @@ async function createLeaderState(body: string, changes: Partial<TaskDraft>, prep
     for (const { settle } of proposals) settle({ kind: 'applied', index: given.entries.length });
   }
   const replica = {
-    core: { configuration: { members: [], featureLevel: ENTRY_VERSION } },
     propose(decision: LogDecision, settle: ProposalCallback) {
       if (pending.push({ decision, settle }) === 1) setImmediate(commit);
     },

@@ -14,7 +14,7 @@ test('a job that a stopping worker has interrupted runs again without using an a
   await poll({ results: [toResult(second)] });
   const { state, failures, attempts } = await readRun(id);
   assert.deepEqual([state, failures, attempts.length], ['succeeded', 0, 2]);
-  // Released clients know a closed list of values for `deferred`.
+  // Clients know a closed list of values for `deferred`.
   assert.deepEqual([attempts[0].result, attempts[0].interrupted, attempts[0].deferred], ['withheld', true, undefined]);
 });
 

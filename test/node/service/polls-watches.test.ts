@@ -35,7 +35,7 @@ test('a cancellation ends the heartbeat that was open when the job started', asy
 });
 
 const OTHER_HEARTBEATS = {
-  'a released worker': {},
+  'a worker that watches no new jobs': {},
   'another worker': { watchesNewJobs: true, worker: 'other' },
   'the same worker id in another namespace': { watchesNewJobs: true, receiver: 'other/mail', running: [] },
 };
@@ -65,7 +65,7 @@ test("a worker's own results do not end a heartbeat that watches new jobs", asyn
   assert.equal(heartbeat.outcome, undefined);
 });
 
-test('only the last result ends the heartbeat of a released worker', async (t) => {
+test('only the last result ends the heartbeat of a worker that watches no new jobs', async (t) => {
   const { poll, toResult, clock, first, second } = await startSecondJob(t, {});
   clock.setTimer(100, () => void poll({ results: [toResult(first)] }));
   clock.setTimer(1_000, () => void poll({ results: [toResult(second)] }));

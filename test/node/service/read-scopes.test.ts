@@ -127,17 +127,7 @@ function aimAt(namespace, taskId) {
 }
 
 /** These only add to tasks and runs that the caller has read, or return no task data. */
-const SHARED = [
-  'taskViews',
-  'summaryViews',
-  'requestRecord',
-
-  'featureLevel',
-  'barrier',
-  'queueStatus',
-  'withProgress',
-  'actors',
-];
+const SHARED = ['taskViews', 'summaryViews', 'requestRecord', 'barrier', 'queueStatus', 'withProgress', 'actors'];
 /** These have nothing of a tenant's own. */
 const WITHOUT_OWN_DATA = ['namespaces', 'history'];
 /** Tags do not restrict the settings of a namespace. */

@@ -53,7 +53,7 @@ function listSteps(given: Scenario): readonly (readonly [Step, number])[] {
 }
 
 function applyStep(given: Scenario, step: Step, run: number): unknown {
-  const { taskId, nowMs, version: level } = given.after(10);
+  const { taskId, nowMs } = given.after(10);
   const times = { startedAtMs: nowMs, endedAtMs: nowMs };
   switch (step) {
     case 'start':
@@ -68,7 +68,7 @@ function applyStep(given: Scenario, step: Step, run: number): unknown {
       return given.outcome(run, { ...errorOutcome(false), ...times });
     case 'defer': {
       const snooze = { retryAfterMs: 1_000, startedAtMs: nowMs, excerpt: null };
-      const deferral = decideDeferral(given.task, given.run(run), snooze, { nowMs, level, random: 0.5 });
+      const deferral = decideDeferral(given.task, given.run(run), snooze, { nowMs, random: 0.5 });
       const attempt = given.run(run).attempts.at(-1)?.number;
       const event = { type: 'AttemptWithheld', taskId, run, attempt, ...deferral };
       return given.apply({ requires: [], events: [event], by: 'schedule' });

@@ -12,7 +12,7 @@ test('a conditional run of a finished task has no effect if an update is applied
     const given = new Scenario().create({ schedule: new Date(START_MS + 1_000).toISOString() });
     given.fireUntil(START_MS + 1_000);
     const { taskId, nowMs } = given;
-    const context = { nowMs, logTimeMs: nowMs, planner: schedulePlanner, by: 'test', level: given.version };
+    const context = { nowMs, logTimeMs: nowMs, planner: schedulePlanner, by: 'test' };
     const decided = decideChange({ type: 'RunTask', taskId, version }, given.task, [], context);
     assert.ok(decided.ok);
     assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { name: 'new' } }), null);

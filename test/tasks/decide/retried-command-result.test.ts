@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { ChangeCommand, UpdateTask } from '../../../src/tasks/decide/command.ts';
 import { reconstructTaskAtVersion } from '../../../src/tasks/decide/decide.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 import { Scenario } from '../scenario.ts';
 
@@ -41,7 +40,6 @@ test('a retried task update returns the version and values that it originally pr
     logTimeMs: state.meta().logTimeMs,
     planner: schedulePlanner,
     by: 'test',
-    level: ENTRY_VERSION,
   };
   for (const [at, then] of results.entries()) {
     const command = { ...steps[at], taskId } as ChangeCommand;
@@ -70,7 +68,6 @@ test('a retried update returns its original version and name, even if the one-ti
     logTimeMs: state.meta().logTimeMs,
     planner: schedulePlanner,
     by: 'test',
-    level: ENTRY_VERSION,
   };
   const command = { type: 'UpdateTask', taskId, version: null, changes: { schedule, name: 'mine' } } as const;
   const late = reconstructTaskAtVersion(task, version, command, context);

@@ -20,7 +20,6 @@ export class GroupScenario extends Scenario {
   readonly groups = new FailureGroups();
   dashboardUrl: string | null = null;
   common: NotificationConfig = { url: null };
-  readonly unsupported: string[] = [];
   #lastId = '0' as TaskId;
 
   start(fields: Partial<TaskDraft> = {}): TaskId {
@@ -35,8 +34,8 @@ export class GroupScenario extends Scenario {
 
   decideEnd(taskId: TaskId, outcome: AttemptOutcome, run = 1): LogDecision {
     this.taskId = taskId;
-    const { nowMs, groups, version: level } = this;
-    const [decision = assert.fail()] = decideOutcome(this.task, this.run(run), outcome, { nowMs, random: 0, level });
+    const { nowMs, groups } = this;
+    const [decision = assert.fail()] = decideOutcome(this.task, this.run(run), outcome, { nowMs, random: 0 });
     const nextId = (): TaskId => {
       const { lastTaskId } = this.state.meta();
       this.#lastId = nextTaskId(isLaterTaskId(lastTaskId, this.#lastId) ? lastTaskId : this.#lastId, nowMs, 0);
@@ -45,9 +44,7 @@ export class GroupScenario extends Scenario {
     const context = {
       nowMs,
       planner: schedulePlanner,
-      level,
       common: this.common,
-      onUnsupported: (subject: string) => this.unsupported.push(subject),
       nextTaskId: nextId,
       groups,
       dashboardUrl: () => this.dashboardUrl,

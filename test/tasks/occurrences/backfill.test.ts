@@ -3,7 +3,6 @@ import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../../src/tasks/decide/decide.ts';
 import { BACKFILLS_MAX } from '../../../src/tasks/limits.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import {
   type BackfillRequest,
   findLastReplanMs,
@@ -126,7 +125,7 @@ test('a backfill does not repeat due times that the regular schedule will send a
   const request = range(-3, 0);
   const { spans } = find(given, request);
   const command = commandOf(given, request, spans);
-  const context = { nowMs, logTimeMs: nowMs, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };
+  const context = { nowMs, logTimeMs: nowMs, planner: schedulePlanner, by: 'test' };
   const decided = decideChange({ ...command, taskId }, task, [], context, null);
   assert.ok(decided.ok);
   const replanned = { type: 'TaskReplanned', taskId, nextAtMs: START_MS - 2 * HOUR_MS } as const;

@@ -3,7 +3,6 @@ import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../../src/tasks/decide/decide.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { ageCutoffMs } from '../../../src/tasks/occurrences/clock-jumps.ts';
 import { nextDueMs, restrictToCurrentSchedule } from '../../../src/tasks/occurrences/due-times.ts';
 import { isAffectedByClockStep, replanAfterBackwardStep } from '../../../src/tasks/occurrences/replan.ts';
@@ -177,7 +176,7 @@ describe('a clock that runs ahead and is then corrected', () => {
       scenario.when({ type: 'PauseTask', version: null });
       stepClock(scenario, scenario.nowMs, START_MS + 2 * MINUTE);
       const { taskId, task, nowMs } = scenario;
-      const context = { nowMs, logTimeMs: nowMs, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };
+      const context = { nowMs, logTimeMs: nowMs, planner: schedulePlanner, by: 'test' };
       const decided = decideChange({ ...command, taskId }, task, [], context);
       assert.ok(decided.ok);
       assert.ok(correctTask(scenario));

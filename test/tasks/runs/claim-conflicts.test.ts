@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../../src/tasks/decide/decide.ts';
 import type { LogDecision } from '../../../src/tasks/log/entry.ts';
-import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import { responseOutcome, Scenario, START_MS } from '../scenario.ts';
 
 /** The leader decides a claim against its applied state. Another change may precede the claim in the log (I5). */
@@ -57,7 +56,7 @@ function decideRename({ state, task, taskId, nowMs }: Scenario): LogDecision {
     { type: 'UpdateTask', taskId, version: null, changes: { name: 'another' } },
     task,
     [],
-    { nowMs, logTimeMs, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION },
+    { nowMs, logTimeMs, planner: schedulePlanner, by: 'test' },
     null,
   );
   assert.ok(update.ok);
@@ -91,7 +90,7 @@ for (const isRetry of [false, true]) {
     const nowMs = isRetry ? (given.run(1).nextAttemptAtMs ?? 0) : START_MS + 1_000;
     const command = { type: 'CancelTask', taskId: given.task.taskId, version: null, ifQueued: true } as const;
     const { logTimeMs } = given.state.meta();
-    const context = { nowMs, logTimeMs, planner: schedulePlanner, by: 'test', level: ENTRY_VERSION };
+    const context = { nowMs, logTimeMs, planner: schedulePlanner, by: 'test' };
     const decide = () =>
       decideChange(
         command,

@@ -84,7 +84,7 @@ export class RetentionScenario extends Scenario {
     };
     const { services } = createRetention({
       projection,
-      replica: { core: { configuration: { members: [], featureLevel: this.version } }, propose } as unknown as Replica,
+      replica: { propose } as unknown as Replica,
       disks: FULL_DISKS as unknown as ClusterDisks,
       firstDelayMs: 0,
       stopSignal: this.shutdown.signal,

@@ -5,7 +5,6 @@ import { admit } from '../../../../src/node/scheduler/claims/admission.ts';
 import { CATCH_UP_CLAIMS_MAX } from '../../../../src/node/scheduler/limits.ts';
 import { toUncheckedKey } from '../../../../src/node/scheduler/queues/queue-key.ts';
 import { schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
-import { ENTRY_VERSION } from '../../../../src/tasks/log/entry-version.ts';
 import { Scenario } from '../../../tasks/scenario.ts';
 import { createPools, key } from '../limiters/pool-fixture.ts';
 
@@ -37,7 +36,6 @@ function setUp(slotKey = key('http://a'), draft = {}) {
         schedulingSinceMs: 0,
         waitedSinceMs: 0,
         aheadMs: 0,
-        level: ENTRY_VERSION,
         planner: schedulePlanner,
         sender: N1,
       },

@@ -28,7 +28,7 @@ function createPool(limits?: Readonly<Record<string, number>>) {
   progress.hasResponded = true;
   const core = {
     self: memberId('n1' as NodeId, 'i' as InstanceId),
-    configuration: { members, featureLevel: 3 },
+    configuration: { members },
     monotonicMs: 1_000,
     responsiveSinceMs: 0,
     appliedIndex: 100,

@@ -36,7 +36,7 @@ test('neither an explicit timeout nor a lease is automatic', async () => {
   }
 });
 
-test('a plain list omits the automatic timeout, because older versions would export it', async () => {
+test('a plain list omits the automatic timeout', async () => {
   const { inject } = createTestServer();
   await inject('POST', '/v1/tasks', { json: DAILY });
   assert.doesNotMatch((await inject('GET', '/v1/tasks')).text, /automatic_timeout/);

@@ -227,7 +227,7 @@ test('a failed token request names its cause, and is remembered for five seconds
     const outcome = await send({ atMostOnce: true });
     assert.ok(outcome.kind === 'error' && !outcome.sent);
     assert.match(outcome.detail, cause);
-    // Version 0.7.0 matches this wording.
+    // Stored attempts are recognized by this wording.
     assert.equal(outcome.cause === 'token_outage', outcome.detail.startsWith('The token endpoint is unavailable. '));
     clock.pass(4_999);
     assert.equal(await run(), 'token_unavailable');

@@ -118,5 +118,5 @@ test('the runs of a schedule supersede each other without a token, and one fails
   assert.equal(world.state.task(taskId)?.openRuns.length, 1);
   const run = world.state.execution(taskId, 14) ?? assert.fail('no run');
   assert.deepEqual([run.state, classifyEndedRun(run)], ['skipped', undefined]);
-  assert.equal(classifyReplacedRun(run), 'failed', 'members on 0.6.0 store this value');
+  assert.equal(classifyReplacedRun(run), 'failed', 'the state hash depends on this value');
 });
