@@ -24,8 +24,6 @@ export class Host<Disk extends FailingDisk = SimulatedDisk, Process extends Host
    * this node.
    */
   isOutdated = false;
-  /** Whether the node runs the first released version of xcron instead of the current build. */
-  isReleased = false;
   /** Whether the node supports only the entry version of the previous release. */
   isPreviousRelease = false;
   /** The number of times that the process has resumed after a pause. */

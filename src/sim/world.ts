@@ -14,7 +14,6 @@ import { createNetwork, type Network } from './network.ts';
 import { pingPeer } from './peer-ping.ts';
 import { type ProcessDeps, RaftProcess } from './raft-process.ts';
 import { createRandom, type Random } from './random.ts';
-import { toReleasedMessage } from './released.ts';
 import { corruptChunk } from './snapshot-pieces.ts';
 import { createSimulationTrace, type SimulationTrace } from './trace.ts';
 import { createStepTracer, type TraceFile } from './trace-file.ts';
@@ -298,9 +297,8 @@ export class World {
     this.trace.note(this.queue.nowMs, host?.number ?? -1, kind, a, b, more);
   }
 
-  #send(host: Host, original: Message): void {
+  #send(host: Host, message: Message): void {
     if (host.isOutdated) return;
-    const message = host.isReleased ? toReleasedMessage(original) : original;
     this.#checker?.sent(message);
     this.counts.messages += 1;
     this.note(host, message.type, message.term, hashText(message.to), () => ({ to: message.to, term: message.term }));

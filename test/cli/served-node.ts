@@ -3,8 +3,8 @@ import { serveCluster } from '../harness/served-cluster.ts';
 import { runCliInProcess, startFakeNode } from './cli-harness.ts';
 
 /** Serves a whole node on a local port. It runs in virtual time, from `startMs` on. */
-export async function startServedNode(t: TestContext, startMs: number, featureLevel?: number) {
-  const served = await serveCluster(['n1'], startMs, undefined, { featureLevel });
+export async function startServedNode(t: TestContext, startMs: number) {
+  const served = await serveCluster(['n1'], startMs);
   t.after(() => served.stop());
   // Each request advances the clock, so they take turns.
   let queue: Promise<unknown> = Promise.resolve();

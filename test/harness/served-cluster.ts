@@ -19,10 +19,10 @@ export async function serveCluster(
   names: readonly string[],
   fromMs: number,
   token?: string,
-  { featureLevel, ...members }: MemberOptions & { readonly featureLevel?: number | undefined } = {},
+  members: MemberOptions = {},
 ): Promise<ServedCluster> {
   const clock = createManualClock(fromMs);
-  const cluster = startMemoryCluster(names, clock, undefined, featureLevel, featureLevel, members);
+  const cluster = startMemoryCluster(names, clock, undefined, undefined, undefined, members);
   const servers = new WeakMap<ClusterNode, TestServer>();
   const waitForLeader = async (): Promise<ClusterNode> => {
     for (;;) {

@@ -13,15 +13,11 @@ function afterIterations(count: number, done: () => void): void {
   setImmediate(count === 1 ? done : () => afterIterations(count - 1, done));
 }
 
-export interface SteppedClusterOptions extends MemberOptions {
-  readonly featureLevel?: number;
-}
-
 /** Starts an in-memory cluster whose shared clock is advanced by the test. */
 export function startSteppedCluster(
   voters: readonly string[] = ['n1', 'n2', 'n3'],
   lookAheadMs?: number,
-  options: SteppedClusterOptions = {},
+  options: MemberOptions = {},
 ) {
   const time = createSteppedClock(Date.UTC(2027, 0, 1));
   let timersFired = 0;
@@ -33,15 +29,8 @@ export function startSteppedCluster(
         run();
       }),
   };
-  const { featureLevel, senderNodes = [] } = options;
-  const cluster = startMemoryCluster(
-    [...voters, ...senderNodes],
-    clock,
-    lookAheadMs,
-    featureLevel,
-    featureLevel,
-    options,
-  );
+  const { senderNodes = [] } = options;
+  const cluster = startMemoryCluster([...voters, ...senderNodes], clock, lookAheadMs, undefined, undefined, options);
   async function pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += STEP_MS) {
       time.pass(STEP_MS);
@@ -95,7 +84,7 @@ export interface VirtualTime {
 export async function withSteppedCluster(
   work: (cluster: MemoryCluster, time: VirtualTime) => Promise<void>,
   lookAheadMs?: number,
-  options: SteppedClusterOptions & { readonly voters?: readonly string[] } = {},
+  options: MemberOptions & { readonly voters?: readonly string[] } = {},
 ): Promise<void> {
   const { cluster, clock, pass, waitUntilAllReady, stop } = startSteppedCluster(options.voters, lookAheadMs, options);
   const { nowMs } = clock;

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Message } from '../../src/raft/messages.ts';
 import type { Entry } from '../../src/raft/types.ts';
-import { toReleasedMessage } from '../../src/sim/released.ts';
 import {
   createCluster,
   currentRole,
@@ -63,6 +62,13 @@ function runIdle(cluster: TestCluster, transform: (message: Message) => Message 
 
 const entriesOf = (cluster: TestCluster, name: string) => getNode(cluster, name).disk.entries;
 
+/** A leader omits these fields of a heartbeat if it has compacted the entry. */
+function omitMatch(message: Message): Message {
+  if (message.type !== 'heartbeat') return message;
+  const { matchIndex: _, matchTerm: __, ...rest } = message;
+  return rest;
+}
+
 describe('a log that rolled back to entries that another leader has overwritten', () => {
   for (const end of [3, COMMITTED_THROUGH, 9]) {
     for (const isDetectedByGuard of [true, false]) {
@@ -79,10 +85,10 @@ describe('a log that rolled back to entries that another leader has overwritten'
       });
     }
 
-    test(`a leader on the previous release repairs a follower’s log that rolled back to ${end} of ${COMMITTED_THROUGH} entries`, () => {
+    test(`a leader that sends no match index repairs a follower’s log that rolled back to ${end} of ${COMMITTED_THROUGH} entries`, () => {
       const { cluster, damaged } = clusterAfterRollback(end);
       startNode(damaged, true);
-      runIdle(cluster, toReleasedMessage);
+      runIdle(cluster, omitMatch);
       assert.deepEqual(entriesOf(cluster, 'n3'), entriesOf(cluster, 'n1'));
       assert.equal(currentRole(cluster, 'n3'), 'follower');
     });
@@ -91,8 +97,8 @@ describe('a log that rolled back to entries that another leader has overwritten'
 
 describe('commit index after a restart', () => {
   for (const [leader, transform] of [
-    ['of this version', (message: Message) => message],
-    ['of the released version', toReleasedMessage],
+    ['that sends a match index', (message: Message) => message],
+    ['that sends none', omitMatch],
   ] as const) {
     test(`a restarted follower regains its commit index without any new write, under a leader ${leader}`, () => {
       const cluster = createCluster(votersNamed('n1', 'n2', 'n3'));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
+import { OLDEST_RUNNING_LEVEL } from '../../src/tasks/log/entry-version.ts';
 import { randomizedTest, seedsOfSuite } from '../support/randomized.ts';
 import type { Outage } from './nodes/downtime/outages.ts';
 import { simulateDowntime } from './nodes/downtime/simulate-downtime.ts';
@@ -24,7 +24,7 @@ test('the history accounts for every outage of a single voter', async () => {
 });
 
 test('the history accounts for every outage at the previous feature level', async () => {
-  assert.equal((await assertSeedPasses(3)).entryVersion, ENTRY_VERSION - 1);
+  assert.equal((await assertSeedPasses(3)).entryVersion, OLDEST_RUNNING_LEVEL);
 });
 
 test('at the previous feature level, a crash soon after a stall does not count the stall again', async () => {
@@ -32,7 +32,7 @@ test('at the previous feature level, a crash soon after a stall does not count t
     { victims: 'all', fault: 'pause' },
     { victims: 'all', fault: 'crash' },
   ]);
-  assert.deepEqual([voters, entryVersion], [1, ENTRY_VERSION - 1]);
+  assert.deepEqual([voters, entryVersion], [1, OLDEST_RUNNING_LEVEL]);
 });
 
 test('a crash just after a restart is not reported as a clean shutdown', async () => {

@@ -180,10 +180,8 @@ export class FaultInjector {
           cut: (one) => this.#cutOff([one.number]),
         });
         return true;
-      case 'other-version':
-        if (host.isReleased === fault.released && !host.isPreviousRelease) return false;
-        if (!this.#crash(host, fault.forMs, 0)) return false;
-        host.isReleased = fault.released;
+      case 'upgrade':
+        if (!host.isPreviousRelease || !this.#crash(host, fault.forMs, 0)) return false;
         host.isPreviousRelease = false;
         return true;
       case 'outage':

@@ -65,8 +65,8 @@ export type Fault =
       readonly sinceMs: number;
       readonly cutOff: boolean;
     })
-  /** Restarts the node on the released or the current version, unless it already runs that version. */
-  | (TimedFault & { readonly kind: 'other-version'; readonly target: FaultTarget; readonly released: boolean })
+  /** Restarts the node on the current version, if it runs the previous release. */
+  | (TimedFault & { readonly kind: 'upgrade'; readonly target: FaultTarget })
   /**
    * A node is down for more than a minute. With `othersRest`, the rest of the cluster is paused meanwhile, so that the
    * run takes no extra steps.
@@ -111,7 +111,7 @@ const WEIGHTS: Readonly<Record<FaultKind, number>> = {
   'log-goes-back': 4,
   'state-goes-back': 2,
   'directory-goes-back': 2,
-  'other-version': 4,
+  upgrade: 4,
   outage: 1,
   'short-of-time': 2,
 };
@@ -123,7 +123,7 @@ const EXTENDED_KINDS: readonly FaultKind[] = [
   'log-goes-back',
   'state-goes-back',
   'directory-goes-back',
-  'other-version',
+  'upgrade',
   'outage',
   'short-of-time',
 ];
@@ -233,8 +233,10 @@ function makeFault(kind: FaultKind, atMs: number, random: Random, nodes: number)
     case 'state-goes-back':
     case 'directory-goes-back':
       return { kind, atMs, forMs, target, sinceMs: random.between(100, 2_000), cutOff: random.chance(0.7) };
-    case 'other-version':
-      return { kind, atMs, forMs, target, released: random.chance(0.5) };
+    case 'upgrade':
+      // The pinned seeds depend on this draw for the faults that follow.
+      random.chance(0.5);
+      return { kind, atMs, forMs, target };
     case 'outage':
       return { kind, atMs, forMs: random.between(OUTAGE_MS_MIN, OUTAGE_MS_MAX), target, othersRest: true };
     case 'short-of-time': {

@@ -25,8 +25,7 @@ interface TrackedTask {
   nextAtMs: number | null;
   /**
    * Set after a schedule change: its time, and the next due time before it. Of the due times that were pending then,
-   * only the latest stays, and the new schedule has none before the change. Older members do not record the time of the
-   * change.
+   * only the latest stays, and the new schedule has none before the change.
    */
   changed?: {
     readonly atMs: number;

@@ -225,9 +225,7 @@ export class JobWorkload {
         .submit(command, { by: 'polling' })
         .then((response) => {
           if (!isOpen || incarnation !== host.incarnation) return;
-          // Some clusters start at the feature level of a released version.
-          const isRefused = response.outcome === 'refused' && response.refusal.code !== 'feature_level_too_low';
-          const isKnown = response.outcome === 'committed' || isRefused;
+          const isKnown = response.outcome === 'committed' || response.outcome === 'refused';
           if (!isKnown || this.#random.chance(this.#faultChance)) return world.queue.after(RETRY_MS, retry);
           assertRule(
             response.outcome === 'committed' || command.type === 'CancelTask',

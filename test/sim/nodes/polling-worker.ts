@@ -64,7 +64,7 @@ export class PollingWorker {
   readonly #concurrency: number;
   /** Whether reports travel in separate polls, as with the SDKs during a backlog. */
   readonly #separatesReports: boolean;
-  /** Released SDKs neither name the jobs that have freed their slots nor watch new jobs. Null for such a worker. */
+  /** Null for a worker that neither names the jobs that have freed their slots nor watches new jobs. */
   readonly #freed: string[] | null;
   readonly #handlers = new Map<string, Handler>();
   readonly #open = new Set<OpenPoll>();

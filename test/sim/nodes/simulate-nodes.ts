@@ -182,8 +182,6 @@ function scaleFault(fault: Fault): Fault {
   }
   // A stall may outlast the fault phase. If it were stretched, it would last too long for the liveness checks.
   if (fault.kind === 'disk-stall') return { ...fault, atMs };
-  // Nodes only upgrade. A downgrade is impossible once the log has entries that the released version cannot read.
-  if (fault.kind === 'other-version') return { ...fault, atMs, forMs: fault.forMs * TIME_SCALE, released: false };
   if (fault.kind === 'outage') return { ...fault, atMs, othersRest: false };
   if ('sinceMs' in fault)
     return { ...fault, atMs, forMs: fault.forMs * TIME_SCALE, sinceMs: fault.sinceMs * TIME_SCALE };

@@ -136,7 +136,7 @@ const HOUR_MS = 3_600_000;
 interface FailurePeriod {
   /** When the first attempt began that did not succeed. */
   readonly sinceMs: number;
-  /** When the hour starts at the latest: the end of that attempt, or the rise of the feature level. */
+  /** When the hour starts at the latest: the end of that attempt. */
   readonly countedFromMs: number;
   /** How long after the hour the alert may come. */
   readonly delayMaxMs: number;

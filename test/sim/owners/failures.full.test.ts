@@ -33,7 +33,7 @@ test('a hanging task alerts on time although overlap skips some of its runs and 
   assert.deepEqual(await simulateFailures(scenario), []);
 });
 
-randomizedTest('random failing tasks alert once across leader changes and an upgrade', async () => {
+randomizedTest('random failing tasks alert once across leader changes', async () => {
   for (const seed of seedsOfSuite(1, 3)) {
     const random = createRandom(seed, 'failures');
     const tasks = Array.from({ length: 24 }, () => ({
@@ -51,16 +51,7 @@ randomizedTest('random failing tasks alert once across leader changes and an upg
       },
     }));
     const failoverMinutes = [random.pick([20, 41, 59]), random.pick([60, 61, 66, 80])];
-    // After the upgrade, the hour of an hourly task may start only with its next run.
-    const scenario = {
-      ...THREE_NODES,
-      seed,
-      tasks,
-      failoverMinutes,
-      upgradeMinute: 10,
-      minutes: 130,
-      delayMaxMinutes: 60,
-    };
+    const scenario = { ...THREE_NODES, seed, tasks, failoverMinutes, minutes: 130, delayMaxMinutes: 60 };
     assert.deepEqual(await simulateFailures(scenario), [], `seed ${seed}`);
   }
 });

@@ -116,9 +116,8 @@ export class JobCaller {
       const items: readonly (Receipt & { readonly error?: ItemError })[] | null =
         'body' in response ? JSON.parse(response.body).items : null;
       const errors = items?.flatMap(({ error }) => error ?? []) ?? [];
-      // Another copy has completed the request, or the cluster still has the feature level of a released version.
-      const isTemporary = ({ status, code }: ItemError): boolean =>
-        status >= 500 || code === 'request_completed' || code === 'feature_level_too_low';
+      // Another copy has completed the request.
+      const isTemporary = ({ status, code }: ItemError): boolean => status >= 500 || code === 'request_completed';
       assertRule(errors.every(isTemporary), 'Liveness', () => `${json.text} gets ${JSON.stringify(errors)}`);
       onResponse(errors.length > 0 ? null : items);
     };
