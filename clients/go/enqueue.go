@@ -44,9 +44,6 @@ func (j *JobType[T, R]) encodeItem(data T, options EnqueueOptions) (content []by
 		detail := `IfExists "keep" needs a Key, and cannot be combined with the MaxWait of a debounce`
 		return nil, &Error{Code: "validation_failed", Status: 400, Detail: detail, notSent: true}
 	}
-	if options.IfExists == "replace" { // Older nodes reject the field, so the default is omitted.
-		options.IfExists = ""
-	}
 	item := struct {
 		envelope
 		EnqueueOptions

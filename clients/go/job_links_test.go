@@ -73,8 +73,6 @@ func TestGetAndPutKeepAfter(t *testing.T) {
 	equal(t, must(result, err), "unchanged")
 	task = must(nodes.Update(ctx, task.ID, Changes{"after": nil, "schedule": distantCron}))
 	equal(t, task.Warnings, []string{`the task no longer runs after "dump"`})
-	// Older nodes reject the field.
-	equal(t, bytes.Contains(must(json.Marshal(task.NewTask)), []byte(`"after"`)), false)
 }
 
 func TestRunNamesItsUpstreamRun(t *testing.T) {

@@ -31,5 +31,5 @@ type Notification struct {
 	Response Attempt `json:"response"` // It has only the status and the excerpt, and is zero without a response.
 	Text     string  `json:"text"`     // A message that is safe to show in a chat.
 
-	OccurredAt time.Time `json:"occurred_at"` // Retries can reorder notifications. It is zero from older nodes.
+	OccurredAt time.Time `json:"occurred_at"` // Retries can reorder notifications.
 }

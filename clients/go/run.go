@@ -49,9 +49,8 @@ func parseRun(header http.Header, body []byte, path string) (Run, error) {
 	if run.ScheduledAt, err = time.Parse(time.RFC3339, header.Get("xcron-scheduled-at")); err != nil {
 		return run, err
 	}
-	// Older nodes do not send this header.
 	if run.PlannedAt, err = time.Parse(time.RFC3339, header.Get("xcron-planned-at")); err != nil {
-		run.PlannedAt = run.ScheduledAt
+		return run, err
 	}
 	// The header is only sent if it differs from the due time.
 	if run.NominalAt, err = time.Parse(time.RFC3339, header.Get("xcron-nominal-at")); err != nil {

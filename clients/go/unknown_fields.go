@@ -12,7 +12,7 @@ import (
 // because every struct that embeds them would inherit the methods, and lose its own fields.
 
 // statusFields are the read-only fields that Task omits and that a node rejects in a write. The list is final: a node accepts
-// and ignores every read-only field that is newer than 0.9.0.
+// and ignores every read-only field that is added later.
 var statusFields = map[string]bool{
 	"job_state": true, "health": true, "health_since": true, "health_cause": true,
 	"backfills": true, "queued": true, "over": true, "dropped_runs": true,
@@ -28,12 +28,12 @@ func (response *taskResponse) UnmarshalJSON(text []byte) error {
 	if err := decodeJSON(text, task); err != nil {
 		return err
 	}
-	// Defaults are not sent back, because an older node of the same cluster rejects the fields that it does not know.
-	if task.Variables == "off" {
+	if task.Variables == "off" { // The default is the zero value.
 		task.Variables = ""
 	}
 	task.UnknownFields = nil
 	for path, value := range findUnknownFields(text, reflect.TypeOf(*task)) {
+		// During a rolling upgrade, a node that does not know a field rejects it, even if it is null.
 		isUnset := !strings.Contains(path, ".") && bytes.Equal(value, []byte("null"))
 		if statusFields[path] || isUnset {
 			continue

@@ -64,7 +64,7 @@ func TestRemovedObjectLosesItsUnknownFields(t *testing.T) {
 	equal(t, strings.Contains(sent(), "retry"), false)
 }
 
-func TestTaskWithoutNewFieldsSendsTheReleasedBytes(t *testing.T) {
+func TestTaskWithoutNewFieldsSendsOnlyItsOwnFields(t *testing.T) {
 	client, sent := connectToNewerNode(t)
 	put(client, NewTask{Schedule: "@daily", Name: "<a>", Callback: Callback{URL: "xcron://a/", Body: json.RawMessage(`{"b":1.0,"a":"&"}`)}})
 	equal(t, sent(), `{"schedule":"@daily","callback":{"url":"xcron://a/","body":{"b":1.0,"a":"&"}},"name":"<a>"}`)

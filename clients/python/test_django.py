@@ -396,7 +396,6 @@ class WithoutNode(TestCase):
         self.assertFalse(connection.closed_in_transaction)
 
     def test_sends_a_priority_only_if_one_is_set(self) -> None:
-        """Older nodes reject the field."""
         urgent = fails_once_and_has_a_name_that_is_longer_than_the_name_of_a_job_can_be
         with FakeQueue() as queue:
             for one in (add, add.using(priority=50), urgent, urgent.using(priority=0)):

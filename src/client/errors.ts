@@ -38,7 +38,7 @@ export class XcronError extends Error {
    * `enqueueMany` never sent.
    */
   readonly code: string;
-  /** Refines `code`: `schedule_ended` for a valid schedule with no runs left. Nodes before 0.8.0 send none. */
+  /** Refines `code`: `schedule_ended` for a valid schedule with no runs left. */
   readonly reason: string | null;
   readonly status: number | null;
   readonly errors: readonly FieldError[];

@@ -42,13 +42,3 @@ test('backfill with chain returns its steps and those that are left out, and mar
   for await (const run of xcron.executions(DUMP)) if (run.repaired) repaired.push(run.run);
   assert.deepEqual(repaired, [1]);
 });
-
-test('chain: false is not sent, because an older node would refuse it', async (t) => {
-  const { xcron, requests } = await startChain(t);
-  await xcron.run(DUMP, { chain: false });
-  await xcron.backfill(DUMP, { from: '1h', chain: false });
-  assert.deepEqual(
-    requests.slice(-2).map(({ body }) => body.includes('chain')),
-    [false, false],
-  );
-});

@@ -1,19 +1,15 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { hasScheduleEnded } from '../../src/client/ended-schedule.ts';
 import { XcronError } from '../../src/client/errors.ts';
 import { planFirstDueTime } from '../../src/tasks/occurrences/plan-due-time.ts';
 import { serveCluster } from '../harness/served-cluster.ts';
 
-/** The SDKs and `xcron apply` before 0.8.0 match the wording, so it must not change. */
-function assertEnded({ code, reason, message }, wording: RegExp): void {
+function assertEnded({ reason, message }, wording: RegExp): void {
   assert.equal(reason, 'schedule_ended', message);
   assert.match(message, wording);
-  assert.ok(hasScheduleEnded({ code, reason, message: 'reworded' }));
-  assert.ok(hasScheduleEnded({ code, message }), 'as an older node sends it');
 }
 
-test('a schedule with no runs left is refused with a reason and the released wording, unlike an invalid one', async (t) => {
+test('a schedule with no runs left is refused with a reason, unlike an invalid one', async (t) => {
   const { clock, request, stop } = await serveCluster(['n1', 'n2', 'n3'], Date.UTC(2027, 0, 1));
   t.after(stop);
   await clock.advance(1_000);
@@ -29,7 +25,7 @@ test('a schedule with no runs left is refused with a reason and the released wor
   assertEnded(await put({ schedule: '2026-12-31T00:00:00Z', max_runs: undefined }), /is in the past/);
   for (const schedule of ['61 * * * *', '0 0 30 2 *']) {
     const error = await put({ schedule });
-    assert.deepEqual([error.code, error.reason, hasScheduleEnded(error)], ['schedule_refused', null, false]);
+    assert.deepEqual([error.code, error.reason], ['schedule_refused', null]);
   }
 });
 

@@ -35,9 +35,9 @@ test('an error keeps its type, stack and cause in the history, the result and th
     assert.match(stack ?? '', /TypeError: fetch failed\n.*job-errors.*\nCaused by: Error: certificate has expired/s);
 });
 
-for (const protocol of ['polling', 'upgrade'])
-  test(`an error is redacted, also where it was truncated (${protocol})`, async (t) => {
-    const clock = protocol === 'upgrade' ? { clock: movableClock('2027-03-10T12:00:00Z') } : {};
+for (const worker of ['polling', 'in-process'])
+  test(`an error is redacted, also where it was truncated (${worker})`, async (t) => {
+    const clock = worker === 'in-process' ? { clock: movableClock('2027-03-10T12:00:00Z') } : {};
     const { client, onError } = await start(t, { secrets: { api: SECRET }, ...clock });
     const run = ({ headers: { key = '' } }: JobRun) =>
       Promise.reject(Object.assign(new Error(`é ${key.repeat(200)}`, { cause: new Error('root') }), { name: key }));

@@ -68,17 +68,10 @@ describe('alerts in the dashboard', () => {
     return page;
   }
 
-  test('a viewer is warned that nobody is alerted, unless the node is too old to tell', async (t) => {
+  test('a viewer is warned that nobody is alerted', async (t) => {
     const page = await openFailingTask(t, plain, 'viewer');
     await page.getByText(WARNING).waitFor();
     assert.equal(await page.getByRole('link', { name: 'Set up an alert' }).count(), 0);
-    await page.route('**/v1/whoami', async (route) => {
-      const caller = await (await route.fetch()).json();
-      await route.fulfill({ json: { ...caller, has_default_alert: undefined } });
-    });
-    await Promise.all([page.waitForResponse('**/v1/whoami'), page.reload()]);
-    await page.getByText('default recipient, if it has one').waitFor();
-    assert.equal(await page.getByText(WARNING).count(), 0);
   });
 
   test('the node’s default is named without its URL, and can be turned off', async (t) => {

@@ -56,7 +56,7 @@ test('a member that does not report is never shown in a state', () => {
   const statusesOf = (status: MemberActors['status']) =>
     new Set(buildNodeViews({ node_id: 'n1', status, actors: [] }, lastSeen).map(formatStatus));
   assert.deepEqual(statusesOf('unreachable'), new Set(['unreachable']));
-  assert.deepEqual(statusesOf('unsupported'), new Set(['no data']));
+  assert.deepEqual(statusesOf('disconnected'), new Set(['no data']));
 });
 
 test('a finished actor is not shown as current', () => {

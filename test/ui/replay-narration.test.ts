@@ -130,7 +130,7 @@ describe('the narration of an election', () => {
     assert.equal(preVoteWith(-5_000, 500), 'n3 n2 no data');
   });
 
-  test('a truncated trace of an older node shows neither lost messages nor a follower without a leader', () => {
+  test('a truncated trace shows neither lost messages nor a follower without a leader', () => {
     const lines = KILLED.filter(({ node, atMs }) => node === 'n3' || atMs === 140);
     const replay = narrateReplay(['n1', 'n2', 'n3'], lines);
     assert.deepEqual(outcomesOf(replay.arrows).slice(0, 2), ['n3 n1 no data', 'n3 n2 no data']);

@@ -44,8 +44,8 @@ test('a diff compares with the last recorded context, and lists changes first', 
 });
 
 test('a link to the trace of a run selects its actor', () => {
-  assert.deepEqual(parseActorLink('#task=12&run=3').actor, { kind: 'run', id: '12/3', taskId: '12', run: 3 });
-  for (const hash of ['#task=12', '#run=3', '#task=../x&run=1']) assert.equal(parseActorLink(hash).actor, 'invalid');
+  assert.deepEqual(parseActorLink('#actor=run:12/3').actor, { kind: 'run', id: '12/3', taskId: '12', run: 3 });
+  for (const id of ['12', '/3', '../x/1']) assert.equal(parseActorLink(`#actor=run:${id}`).actor, 'invalid');
 });
 
 test('the fields of a payload are bounded in number, depth and length', () => {

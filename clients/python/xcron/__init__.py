@@ -13,7 +13,6 @@ from ._client import Client
 from ._enqueued_job import EnqueuedJob
 from ._errors import (
     CallbackRefused,
-    GiveUp,
     JobFailedError,
     NonRetryableError,
     PayloadRejectedError,
@@ -67,7 +66,6 @@ __all__ = [
     "Expected",
     "Failure",
     "FieldError",
-    "GiveUp",
     "HeaderItems",
     "History",
     "Instant",

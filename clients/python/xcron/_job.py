@@ -263,8 +263,6 @@ class Job(_JobType, Generic[_Data, _Return]):
         job = _format_options(item._options | ({} if item.key is None else {"key": item.key}))
         if len(job.keys() & _TIMING_FIELDS) > 1:
             raise TypeError("a job can have only one of the options at, delay, debounce and cron")
-        if job.get("if_exists") == "replace":  # Older nodes reject the field, so the default is omitted.
-            del job["if_exists"]
         if job.get("if_exists") == "keep" and item.key is None:
             raise TypeError('if_exists="keep" needs a key')
         if job.get("if_exists") == "keep" and "debounce" in job:

@@ -20,7 +20,7 @@ def _parse_after(job: str, settings: Mapping[str, Any]) -> dict[str, Any]:
     if job in after:
         raise ValueError(f"the job {job} cannot run after itself")
     if settings.get("schedule") not in (None, _INHERITED_SCHEDULE):
-        return dict(settings) if after else others  # Older nodes reject the field, so an empty list is omitted.
+        return dict(settings)
     if not after:
         raise ValueError(f"{subject} is empty: name a job, or give {job} a schedule")
     for option in ("timezone", "dst"):  # A node would ignore them.

@@ -86,7 +86,7 @@ class _JobWaiter:
             if _is_retryable(error):
                 time.sleep(_RETRY_SECONDS)
             else:
-                _settle(jobs, None if isinstance(error, XcronError) and error.status == 404 else error)
+                _settle(jobs, error)
         with self._lock:
             self._long_poll_count -= is_long
             self._has_short_poll &= is_long

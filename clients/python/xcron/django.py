@@ -319,7 +319,7 @@ def _fit_name(name: str, pattern: str) -> str:
 
 
 def _priority_of(task: Task) -> int | None:
-    """Omits Django's default, so that a job option can apply, and because older nodes reject the field."""
+    """Omits Django's default, so that a job option can apply."""
     return 1 + sum(1 for least in _PRIORITY_MINIMUMS if task.priority < least) if task.priority else None
 
 

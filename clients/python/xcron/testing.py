@@ -225,8 +225,6 @@ class FakeQueue:
         return job._view()
 
     def _respond(self, method: str, path: str, *_: object, **__: object) -> tuple[Any, dict[str, str]]:
-        if "/jobs/results?" in path:  # `result` then reads the job in its own thread.
-            raise XcronError("FakeQueue has no long polls", {"code": "not_found", "status": 404})
         if method == "GET" and (match := _JOBS_PATH.search(path)):
             return self._read_views(match[1], dict(parse_qsl(match[2] or "")).get("state")), {}
         if method not in ("GET", "DELETE") or (match := _TASK_PATH.search(path)) is None:

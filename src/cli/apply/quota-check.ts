@@ -17,9 +17,8 @@ export async function checkTaskQuota(
   if (namespace === null || changes.length === 0) return FITS;
   const path = `/v1/namespaces/${namespace}/quota`;
   const read = await client.send({ route: 'readQuota', method: 'GET', path, expectedField: 'tasks' });
-  // A token with tags may not read the quota, and a node without the route has no quotas.
-  // With such a token, apply creates the tasks that fit.
-  if (!read.ok) return read.code === 'forbidden' || read.code === 'route_not_found' ? FITS : read;
+  // A token with tags may not read the quota. With such a token, apply creates the tasks that fit.
+  if (!read.ok) return read.code === 'forbidden' ? FITS : read;
   const { quota: stored, used } = read.json.tasks ?? {};
   if (stored == null || used == null) return FITS;
   const quota = raisedQuota ?? stored;

@@ -1,4 +1,3 @@
-import { hasScheduleEnded } from '../../client/ended-schedule.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedItem } from '../client/received.ts';
@@ -240,7 +239,7 @@ export async function sendTaskBatches(
   return { ok: true, changes, refusals, overQuota, past };
 }
 
-/** Formats the field `assume` of a request. It has `keys` only if there are any, because an older node rejects them. */
+/** Formats the field `assume` of a request, or nothing if there are no assumptions. */
 function formatAssumptions(settings: Assumptions | undefined, keys: ReadonlySet<string>): string {
   const assume = keys.size === 0 ? settings : { calendars: [], limits: [], ...settings, keys: [...keys] };
   return assume === undefined ? '' : `"assume":${JSON.stringify(assume)},`;
@@ -257,8 +256,8 @@ const toApplyResult = (task: TaskFileEntry, item: WriteResult): TaskApplyResult 
 });
 
 function isPastError(task: TaskFileEntry, error: WriteError, endedKeys: ReadonlySet<string>): boolean {
-  const { code, reason, detail = '', errors } = error;
-  const hasEnded = hasScheduleEnded({ code, reason, message: detail });
+  const { code, reason, errors } = error;
+  const hasEnded = reason === 'schedule_ended';
   if (code === 'schedule_refused' && errors?.[0]?.path === '/after')
     return hasEnded || task.after.some((key) => endedKeys.has(key));
   return code === 'instant_past' || (hasEnded && findPastEndTime(task) !== null);

@@ -134,14 +134,6 @@ export function createApiClient(
   const named = namespace ?? (hasNamespaceOption ? ALL_NAMESPACES : null);
   const namespaceHeader = named === null ? {} : { [NAMESPACE_HEADER]: named };
   const toNamespacedPath = (path: string): string => (namespace === null ? path : addNamespaceToPath(namespace, path));
-  const explainMissingRoute = (result: ApiResponse, path: string, server: string): ApiResponse =>
-    result.ok || result.code !== 'route_not_found' || toNamespacedPath(path) === path
-      ? result
-      : {
-          ...result,
-          message: `the node at ${server} does not support namespaces: its xcron version is too old`,
-          affectsAllRequests: true,
-        };
   const toConnectionFailure = (server: string, isWrite: boolean, error: unknown): ApiFailure =>
     connectionFailure({ server, servers }, isWrite, error);
 
@@ -169,14 +161,13 @@ export function createApiClient(
         bodyTimeout: REQUEST_TIMEOUT_MS,
         signal,
       });
-      const result = interpretResponse(
+      return interpretResponse(
         server,
         isWrite,
         response,
         await readBodyWithLimit(response.body),
         request.expectedField,
       );
-      return explainMissingRoute(result, request.path, server);
     } catch (error) {
       return toConnectionFailure(server, isWrite, error);
     }
@@ -196,11 +187,7 @@ export function createApiClient(
       const response = await call(`${server}${toNamespacedPath(path)}`, { headers, signal, ...timeouts });
       const isStream = String(response.headers['content-type']).startsWith(contentType);
       if (response.statusCode === 200 && isStream) return { ok: true, body: response.body, headers: response.headers };
-      const result = explainMissingRoute(
-        interpretResponse(server, false, response, await readBodyWithLimit(response.body)),
-        path,
-        server,
-      );
+      const result = interpretResponse(server, false, response, await readBodyWithLimit(response.body));
       return result.ok
         ? createFailure(
             EXIT_CODES.unavailable,

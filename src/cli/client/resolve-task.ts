@@ -19,7 +19,7 @@ interface NameMatches {
 /**
  * What a command does with a task.
  * - `read` accepts any task that the token can list.
- * - `show` does too, but prefers a unique name to the key of another task, as released versions of `task get` do.
+ * - `show` does too, but prefers a unique name to the key of another task.
  * - `change` stays in the selected namespace, and ignores the names of one-time jobs, which all jobs of a type share.
  * - `cancel` is a change that ends unfinished runs for good, so the id is only suggested.
  */

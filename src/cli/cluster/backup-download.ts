@@ -41,10 +41,7 @@ export async function downloadBackup(
   const abort = new AbortController();
   const opened = client.open('/v1/backup', abort.signal, BACKUP_STREAM);
   const response = await showElapsed(terminal, 'Waiting for the backup', opened);
-  if (!response.ok) {
-    if (response.code !== 'route_not_found') return printFailure(terminal, response);
-    return fail(EXIT_CODES.refused, `the node at ${client.server} is too old for --output`);
-  }
+  if (!response.ok) return printFailure(terminal, response);
   const { body, headers } = response;
   const sha256 = headers['xcron-backup-sha256'];
   let bytes = 0;

@@ -34,7 +34,6 @@ function formatFeatureLevel({
   return [`feature level ${feature_level}${behind.length === 0 ? '' : `, held back by ${behind.join(', ')}`}`];
 }
 
-/** Older nodes do not report their retention settings. */
 function formatRetention({ retention }: ClusterStatus): readonly string[] {
   if (retention === undefined) return [];
   const age = retention.age === null ? '' : ` for up to ${orDash(retention.age)}`;

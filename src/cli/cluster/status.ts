@@ -75,10 +75,10 @@ async function printUnreadyReason(client: ApiClient, terminal: Terminal): Promis
 }
 
 function formatCounts({ tasks, kinds }: HealthReport, isPiped: boolean): readonly string[] {
-  if (isPiped || kinds === undefined) return [formatHealthCounts('Tasks', tasks)];
+  if (isPiped) return [formatHealthCounts('Tasks', tasks)];
   return (['schedules', 'one_time_jobs', 'one_time_http'] as const)
-    .filter((kind) => kind === 'schedules' || kinds[kind]?.total !== 0)
-    .map((kind) => formatHealthCounts(KIND_LABELS[kind], kinds[kind]));
+    .filter((kind) => kind === 'schedules' || kinds?.[kind]?.total !== 0)
+    .map((kind) => formatHealthCounts(KIND_LABELS[kind], kinds?.[kind]));
 }
 
 function formatStatus(report: HealthReport, width?: number): readonly string[] {

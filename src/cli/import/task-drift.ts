@@ -68,8 +68,7 @@ function compareAttempts({ retry }: ReceivedTask, desired: ReceivedTask): readon
 function compareOtherFields(current: ReceivedTask, desired: ReceivedTask): readonly TaskDrift[] {
   return TASK_FIELD_ENTRIES.flatMap(([name, field]) => {
     const given = desired[name];
-    // An older node does not return all fields.
-    if (given == null || current[name] === undefined) return [];
+    if (given == null) return [];
     const read = field.read(given, NO_CHECKS);
     const desiredText = formatFieldValue(read.ok ? field.show(read.value ?? undefined) : given);
     const currentText = formatFieldValue(current[name]);

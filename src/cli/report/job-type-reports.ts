@@ -1,4 +1,3 @@
-import type { ApiClient } from '../client/api-client.ts';
 import { ONE_TIME_TASKS_SHOWN_MAX } from '../client/one-time-work.ts';
 import { COUNT_COLUMNS, type OccurrenceCounts, type ReportRow, type TaskReport } from './report-table.ts';
 
@@ -7,35 +6,23 @@ import { COUNT_COLUMNS, type OccurrenceCounts, type ReportRow, type TaskReport }
 const toJobTypeKey = (namespace: string | null | undefined, name: string | null): string =>
   JSON.stringify([namespace ?? '', name]);
 
-/** Identifies jobs in reports without `kind`. Returns no keys if the node is too old or the token is scoped to tags. */
-export async function fetchJobTypeKeys(client: ApiClient): Promise<ReadonlySet<string>> {
-  const response = await client.send({ route: 'listJobTypes', method: 'GET', path: '/v1/job-types' });
-  const { items = [] } = response.ok ? response.json : {};
-  return new Set(items.map(({ namespace, app = '', job = '' }) => toJobTypeKey(namespace, `${app}:${job}`)));
-}
-
 /** Collects the rows that follow the schedules on a terminal. */
 export class OneTimeReports {
-  readonly #jobTypes: ReadonlySet<string>;
   readonly #jobs = new Map<string, ReportRow>();
   readonly #firstHttpTasks: TaskReport[] = [];
   #httpSum: ReportRow | undefined;
 
-  constructor(jobTypes: ReadonlySet<string>) {
-    this.#jobTypes = jobTypes;
-  }
-
-  /** Returns false for a report that is not one-time work. Older nodes send no `kind`. */
+  /** Returns false for a report that is not one-time work. */
   add(report: TaskReport): boolean {
     const { kind, task } = report;
     if (kind === 'schedule') return false;
-    const type = toJobTypeKey(task.namespace, task.name);
     if (kind === 'one_time_http') {
       this.#httpSum = addReport(this.#httpSum, report, 'one-time-http');
       if (this.#firstHttpTasks.length <= ONE_TIME_TASKS_SHOWN_MAX) this.#firstHttpTasks.push(report);
-    } else if (kind === 'one_time_job' || this.#jobTypes.has(type))
+    } else {
+      const type = toJobTypeKey(task.namespace, task.name);
       this.#jobs.set(type, addReport(this.#jobs.get(type), report, 'job-type'));
-    else return false;
+    }
     return true;
   }
 

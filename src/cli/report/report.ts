@@ -4,7 +4,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { toQueryString } from '../client/task-requests.ts';
-import { fetchJobTypeKeys, OneTimeReports } from './job-type-reports.ts';
+import { OneTimeReports } from './job-type-reports.ts';
 import {
   COUNT_COLUMNS,
   formatDayTable,
@@ -49,8 +49,7 @@ export async function printReport(options: ReportOptions, context: CommandContex
     if (lines.length > 0) terminal.out(lines.join('\n'));
     reports.push({ ...row, days: [] });
   };
-  const jobTypes = isTable && terminal.width !== undefined && key === undefined ? await fetchJobTypeKeys(client) : null;
-  const oneTime = jobTypes === null ? null : new OneTimeReports(jobTypes);
+  const oneTime = isTable && terminal.width !== undefined && key === undefined ? new OneTimeReports() : null;
   const recurring = options.recurring?.toString();
   let cursor: string | undefined;
   do {
@@ -63,7 +62,6 @@ export async function printReport(options: ReportOptions, context: CommandContex
     }
     if (options.json === true) terminal.out(response.text.trimEnd());
     if (options.csv === true && cursor === undefined) terminal.out(CSV_HEADER);
-    // Every release that has this route sends all the fields that its schema requires.
     for (const report of response.json.items as readonly TaskReport[]) {
       if (oneTime?.add(report) !== true) addRow(report);
     }

@@ -404,11 +404,10 @@ async function fetchProblems(url: string, token: string | null): Promise<readonl
   try {
     const response = await fetchFromNode(`${url}/v1/cluster`, token);
     const { problems } = (await response.json()) as Partial<ResponseOf<'readCluster'>>;
-    // Calendars have their own check, which also works below feature level 11.
+    // Calendars have their own check.
     if (problems !== undefined)
       return problems.filter(({ kind }) => kind !== 'calendar_expiring').map(({ text }) => String(text));
-    if (response.ok)
-      return ['not checked, because this needs a member of a cluster, feature level 11 and a token for all tasks'];
+    if (response.ok) return ['not checked, because this needs a member of a cluster and a token for all tasks'];
     const hint = [401, 403].includes(response.status) ? ': set XCRON_API_TOKEN to a token that covers all tasks' : '';
     return [`not checked, because /v1/cluster responded with ${response.status}${hint}`];
   } catch {

@@ -23,8 +23,6 @@ export async function restoreTasks(
       ? await client.send({ route: 'restoreTask', method: 'POST', path: `${buildTaskPath(resolved.value)}/restore` })
       : resolved.error;
     if (!response.ok) {
-      const message = 'the node does not support restoring a task: its xcron version is too old';
-      if (response.code === 'route_not_found') return printFailure(terminal, { ...response, message });
       exit = worseExitCode(exit, printFailure(terminal, response, ids.length > 1 ? escapeControlCharacters(id) : ''));
       if (response.exit === EXIT_CODES.unavailable) return exit;
       continue;

@@ -51,10 +51,7 @@ export async function stopRun(
 
   const path = `${buildTaskPath(taskId)}/executions/${run}/cancel`;
   const response = await client.send({ route: 'cancelExecution', method: 'POST', path });
-  if (!response.ok) {
-    const message = 'the node does not support stopping a run: its xcron version is too old';
-    return printFailure(terminal, response.code === 'route_not_found' ? { ...response, message } : response);
-  }
+  if (!response.ok) return printFailure(terminal, response);
   printResponse(terminal, response, options, () => [`run ${run} of task ${id} cancelled`]);
   return EXIT_CODES.done;
 }

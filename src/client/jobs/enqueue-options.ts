@@ -92,8 +92,7 @@ export function parseJobOptions(method: EnqueueMethod, given: EnqueueOptions): J
     throw new TypeError("ifExists: 'keep' cannot be combined with debounce, which replaces the job: use delay");
   return {
     ...(isTimed && toTiming(method, options)),
-    // Older nodes reject the field, so the default is omitted.
-    if_exists: ifExists === 'replace' ? undefined : ifExists,
+    if_exists: ifExists,
     idempotency_key: formatId('idempotencyKey', idempotencyKey),
     group: formatId('group', group),
   };

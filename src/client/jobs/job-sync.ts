@@ -1,5 +1,4 @@
 import { runDetached } from '../async-context.ts';
-import { hasScheduleEnded } from '../ended-schedule.ts';
 import { XcronError } from '../errors.ts';
 import { isRetryable, sleep } from '../requests/retry.ts';
 import type { CallOptions, NewTask, Task } from '../types.ts';
@@ -128,7 +127,8 @@ async function registerOrReport(context: AppSchedules, onError: ErrorHook): Prom
     } catch (error) {
       if (!(error instanceof XcronError)) throw error;
       if (error.code === QUOTA_FULL || isRefusedForUpstream(error, schedule, overQuota)) overQuota.add(schedule.key);
-      else if (hasScheduleEnded(error) || isRefusedForUpstream(error, schedule, ended)) ended.add(schedule.key);
+      else if (error.reason === 'schedule_ended' || isRefusedForUpstream(error, schedule, ended))
+        ended.add(schedule.key);
       else throw error;
       onError(`xcron: ${error.message}`, error.status);
     }

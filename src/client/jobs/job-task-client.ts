@@ -45,7 +45,7 @@ export type EndedJob =
     }
   | { readonly outcome: 'not_found' };
 
-/** Resolves when the job has ended, or to null if the caller must read it directly, as from an older node. */
+/** Resolves when the job has ended, or to null if the caller must read it directly, as on Cloudflare. */
 export type JobWaiter = (id: string, firstRun: number, signal: AbortSignal) => Promise<EndedJob | null>;
 
 /** The key of a client's waiter, which is not part of its public type. */

@@ -68,9 +68,7 @@ export function createJobWaiter(
       for (const item of response.items) jobs[item.index]?.resolve(item);
       delayMs = response.retry_after_ms;
     } catch (error) {
-      const isResponse = error instanceof XcronError && !closing?.aborted;
-      if (isResponse && isRetryable(error, true)) delayMs = RETRY_DELAY_MS;
-      else if (isResponse && error.status === 404) for (const job of jobs) job.resolve(null);
+      if (error instanceof XcronError && !closing?.aborted && isRetryable(error, true)) delayMs = RETRY_DELAY_MS;
       else for (const job of jobs) job.reject(error);
     }
     if (delayMs > 0 && remaining.size > 0) await sleep(delayMs, [unused.signal, closing]);

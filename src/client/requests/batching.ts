@@ -154,7 +154,7 @@ function createBatcher<Created>(
       if (creations.length > 1) items = await postBulk(creations, shared);
     } catch (error) {
       // A retryable error means that the retries are exhausted, so all creates fail. Other errors fall back to
-      // individual requests, because older nodes reject this bulk request.
+      // individual requests, so that a task for which the node rejects the whole request fails alone.
       if (!(error instanceof XcronError) || isRetryable(error, true)) {
         for (const { reject } of creations) reject(error);
         return;

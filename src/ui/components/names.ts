@@ -2,7 +2,7 @@ import { maskUrl } from '../../tasks/retries/outage.ts';
 
 export interface LabelledTask {
   readonly id: string;
-  /** Null if the task has no namespace. Older nodes omit this field. */
+  /** Null if the task has no namespace. */
   readonly namespace?: string | null;
   readonly key: string | null;
   readonly name: string | null;

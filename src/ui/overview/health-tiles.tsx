@@ -15,17 +15,16 @@ export const HealthTiles = ({ report }: { readonly report: HealthReport | null }
 const buildHealthFigures = (report: HealthReport | null): readonly KeyFigure[] =>
   HEALTH_STATES.map((health) => {
     const { tone, icon } = HEALTH_STYLES[health];
-    // An older node does not count by kind.
-    const counts = report && (report.kinds?.schedules ?? { ...report.tasks, truncated: report.truncated });
+    const counts = report?.kinds.schedules ?? null;
     const count = counts?.[health] ?? null;
-    const noun = report?.kinds ? 'schedule' : 'task';
     const isProblem = tone === 'bad' || tone === 'warn';
     const bound = counts?.truncated !== true ? '' : isProblem ? '≥ ' : '≤ ';
     return {
       label: health.charAt(0).toUpperCase() + health.slice(1),
       icon,
       value: count === null ? null : bound + formatCount(count),
-      detail: health === 'healthy' && counts !== null ? `of ${pluralize(counts.total, noun, `${noun}s`)}` : undefined,
+      detail:
+        health === 'healthy' && counts !== null ? `of ${pluralize(counts.total, 'schedule', 'schedules')}` : undefined,
       tone: isProblem && count ? tone : undefined,
       href: taskListUrl({ health }),
     };

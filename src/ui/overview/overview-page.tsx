@@ -50,7 +50,7 @@ export function OverviewPage({ page }: { readonly page: PageContext }) {
           <HealthTiles report={isStale ? null : value} />
           <IncidentsPanel client={client} report={value} isStale={isStale} onChange={reload} />
           {isStale ? null : <NextRunsPanel page={page} />}
-          {!isStale && value?.kinds ? <OneTimeWork page={page} kinds={value.kinds} /> : null}
+          {!isStale && value ? <OneTimeWork page={page} kinds={value.kinds} /> : null}
         </>
       )}
       <ClusterState page={page} />

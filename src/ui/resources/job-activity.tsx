@@ -4,7 +4,7 @@ import { formatDuration } from '../components/relative-time.ts';
 import type { Column } from '../components/table.tsx';
 import { Missing } from './resource-parts.tsx';
 
-/** The recent activity of a job type. Only the leader has it, and an older node omits it. */
+/** The recent activity of a job type. Only the leader has it. */
 
 /** Smaller changes of the p95 duration are noise. */
 const SLOWER_RATIO = 1.5;

@@ -22,7 +22,7 @@ import { DURATION_COLUMN, describeDrain, describeFailureShare, RATE_COLUMN, with
 import { getAppTarget, toJobTypeFilter } from './resource-labels.ts';
 import { ageColumn, countColumn, REFRESH_INTERVAL_MS } from './resource-parts.tsx';
 
-/** Workers of the Upgrade protocol are not counted, so the badge does not claim that there is no worker at all. */
+/** In-process workers are not counted, so the badge does not claim that there is no worker at all. */
 function JobTypeBadge({ type: { paused, workers, counts, has_endpoint } }: { readonly type: JobTypeResponse }) {
   if (paused) return <Badge tone="warn">paused</Badge>;
   if (has_endpoint) return <Badge tone="idle">endpoint</Badge>;

@@ -143,7 +143,7 @@ function renderIncompleteNote(value: ResourceList) {
   if (value.items.some((item) => 'queued' in item && item.queued === null))
     return (
       <Alert kind="warn" title="Queue depths are not known">
-        Only the leader has them. The cluster has no leader, or the leader runs an older version.
+        Only the leader has them, and this node cannot reach one.
       </Alert>
     );
   return value.complete === false ? (

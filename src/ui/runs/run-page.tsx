@@ -247,11 +247,9 @@ function SentRequest({ run }: { readonly run: RunWithBody }) {
       {isAttempted ? null : (
         <p>{ended_at === null ? 'No request has been sent yet.' : 'The run ended before a request was sent.'}</p>
       )}
-      {sent == null && isAttempted ? (
+      {sent === null && isAttempted ? (
         <p class="quiet">
-          {sent === null
-            ? 'The task has changed since this run, and the original request was not retained.'
-            : 'This node does not report the sent request.'}{' '}
+          The task has changed since this run, and the original request was not retained.{' '}
           <a href={`#/tasks/${task_id}`}>Show the current task</a>
         </p>
       ) : null}

@@ -5,7 +5,7 @@ import { Alert } from '../components/alert.tsx';
 import { useHasRole, useUser } from '../components/permission.tsx';
 import { formatRecipient } from './editor/alert-form.ts';
 
-/** Names the recipient for tasks without `on_failure`. An older node does not report whether it has one. */
+/** Names the recipient for tasks without `on_failure`. Whether there is one is unknown until the user is loaded. */
 export function useDefaultRecipientLabel(): string {
   const hasDefault = useUser()?.has_default_alert;
   if (hasDefault === undefined) return 'the node’s default recipient, if it has one';

@@ -32,7 +32,7 @@ export function JsonPanel({ title, text }: { readonly title: 'Payload' | 'Result
   );
 }
 
-/** Shows what decides a job's turn for a slot, unless it has the defaults. Older nodes omit these fields. */
+/** Shows what decides a job's turn for a slot, unless it has the defaults. */
 export function PriorityAndGroup({ task }: { readonly task: Task }) {
   const { priority = DEFAULT_JOB_PRIORITY, group = null, group_concurrency: limit = null } = task;
   if (priority === DEFAULT_JOB_PRIORITY && group === null && limit === null) return null;
@@ -82,7 +82,7 @@ export function JobHeartbeats({ client, task, runs }: JobHeartbeatProps) {
       if (state === 'running') return warn('No heartbeat', `No connected worker reports run ${run}.`);
       return (
         <Alert key={run} kind="quiet" title="No heartbeat">
-          No connected worker reports run {run}. That is normal only for embedded handlers and the upgrade protocol.
+          No connected worker reports run {run}. That is normal only for embedded handlers.
         </Alert>
       );
     }

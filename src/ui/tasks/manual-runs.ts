@@ -65,5 +65,5 @@ export function describeBackfill({
   return `${runs}${others}.${leftOut}${skipped}${next_from === null ? '' : ' The range contains more due times: backfill the rest afterwards.'}`;
 }
 
-/** A manual run of such a task requests the current time, so it replaces no other run. An older node omits the field. */
-export const usesVariables = ({ variables = 'off' }: Partial<Pick<Task, 'variables'>>): boolean => variables !== 'off';
+/** A manual run of such a task requests the current time, so it replaces no other run. */
+export const usesVariables = ({ variables }: Pick<Task, 'variables'>): boolean => variables !== 'off';

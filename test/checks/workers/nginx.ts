@@ -46,7 +46,6 @@ http {
   proxy_buffering off;
   log_format requests '$server_protocol|$upstream_addr|$uri|$status|$msec|$request_time';
   access_log access.log requests;
-  map $http_upgrade $connection_upgrade { default upgrade; '' ''; }
   map $uri $rotation { ~-\\d*(\\d\\d)/poll$ $1; default 00; }
   ${ROTATIONS.map((rotation) => `upstream nodes${rotation} { ${nodeUrls.map(formatServer).join(' ')} }`).join('\n')}
   server {
@@ -55,8 +54,7 @@ http {
     ssl_certificate_key key.pem;
     proxy_http_version 1.1;
     proxy_set_header Host $host;
-    proxy_set_header Upgrade $http_upgrade;
-    proxy_set_header Connection $connection_upgrade;
+    proxy_set_header Connection '';
     location / { proxy_pass http://nodes$rotation; }
     location ~ ${INTERCEPTED} { proxy_pass ${interceptorUrl}; }
   }

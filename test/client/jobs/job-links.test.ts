@@ -75,18 +75,14 @@ test('sync logs the warnings of a write and of a cancellation', async (t) => {
   assert.match(warnings[1] ?? '', /^xcron: etl:extract: these tasks run after "etl:extract".*crm:load$/);
 });
 
-test('a job without upstream jobs does not send `after`, which older nodes reject', async (t) => {
-  const bodies: object[] = [];
-  const { url } = await startFakeNode(t, async ({ body }) => {
-    bodies.push(JSON.parse(body));
-    return { status: 200, body: '{"id":"1"}', headers: { 'xcron-result': 'created' } };
-  });
+test('a job with an empty or null `after` has no upstream jobs', async (t) => {
+  const { client } = await start(t);
   const empty = defineJob('empty', { schedule: DISTANT_CRON, after: [], run });
   const unset = defineJob('unset', { schedule: DISTANT_CRON, after: null, run });
-  await connect({ url }).app('etl', { extract, empty, unset }).sync();
+  await client.app('etl', { extract, empty, unset }).sync();
   assert.deepEqual(
-    bodies.map((body) => 'after' in body),
-    [false, false, false],
+    (await Array.fromAsync(client.list())).map(({ after }) => after),
+    [null, null, null],
   );
 });
 

@@ -23,9 +23,7 @@ export interface ActorLink {
 
 export function parseActorLink(hash: string): ActorLink {
   const fields = new URLSearchParams(hash.replace(/^#/, ''));
-  // `#task=ID&run=N` is an alias of `#actor=run:ID/N`.
-  const run = fields.has('task') || fields.has('run') ? `run:${fields.get('task')}/${fields.get('run')}` : null;
-  const actor = fields.get('actor') ?? run;
+  const actor = fields.get('actor');
   const attempt = fields.get('attempt') ?? '';
   return {
     actor: actor === null ? null : parseActorRef(actor),

@@ -23,11 +23,7 @@ export function describeMissingMember({ node_id, status }: MemberActors): ActorV
       kind: 'unreachable',
       explanation: `${node_id} does not respond. It may be down, or partitioned from this node.`,
     };
-  const explanation =
-    status === 'unsupported'
-      ? `Members report their actors to each other once all of them are upgraded. Until then, open the debugger on ${node_id} itself.`
-      : 'The node that serves this page does not report the members at the moment.';
-  return { kind: 'no data', explanation };
+  return { kind: 'no data', explanation: 'The node that serves this page does not report the members at the moment.' };
 }
 
 /** The recorded events of a node by machine, including those of its earlier processes. */

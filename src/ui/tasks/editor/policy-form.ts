@@ -63,7 +63,7 @@ export const DEFAULT_POLICIES: PolicyForm = formOf(({ defaultText }) => defaultT
 
 export const DEFAULT_TIMEOUT_TEXT = TASK_FIELDS.timeout.show(undefined);
 
-/** Returns the form values of a task. Fields that an older node omits get their defaults. */
+/** Returns the form values of a task. Unset fields get their defaults. */
 export function toPolicyForm(task: Task): PolicyForm {
   const form = formOf(({ name, defaultText }) => formatFieldValue(task[name]) || defaultText);
   const hasDefaultTimeout = task.timeout === DEFAULT_TIMEOUT_TEXT && task.timeout_kind === undefined;

@@ -50,13 +50,9 @@ interface TaskListProps {
 export function TaskList({ page, filter, cursors }: TaskListProps) {
   const health = useFetch<HealthReport>(page.client, useNamespacedPath('v1/health'), {}, FALLBACK_POLL_INTERVAL_MS);
   const kinds = health.value?.kinds;
-  // An older node neither counts nor filters by kind.
-  const isOlderNode = health.value !== null && kinds === undefined;
-  const listed =
-    isOlderNode && sumsOneTimeWork(filter) ? { ...filter, recurring: '', jobs: String(filter.health !== '') } : filter;
   const address = taskListUrl(filter);
   const position = getPagePosition(address, cursors);
-  const query = { ...toListQuery(listed), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
+  const query = { ...toListQuery(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
   const fetched = useFetch<TaskListWithRuns>(
     page.client,
     useNamespacedPath('v1/tasks'),
@@ -66,7 +62,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const { value, current } = fetched;
   const isSchedulingPaused = useSchedulingPaused(page);
   // While a new list is loading, the rows of the previous list cannot be selected.
-  const selection = useSelection(current ? (value?.items.map(({ id }) => id) ?? []) : [], taskListUrl(listed));
+  const selection = useSelection(current ? (value?.items.map(({ id }) => id) ?? []) : [], address);
   const bulk = useBulkActions(page.client, () => {
     selection.clear();
     fetched.reload();
@@ -97,7 +93,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
       <FilterBar filter={filter} />
       {value?.note === undefined ? null : <p class="small quiet">{value.note}</p>}
       {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
-      <SelectionBar bulk={bulk} selection={selection} filter={listed} hasMore={hasMore} />
+      <SelectionBar bulk={bulk} selection={selection} filter={filter} hasMore={hasMore} />
       {bulk.feedback}
       <Fetched state={fetched} lines={8}>
         {(value) => (
@@ -209,11 +205,11 @@ function SavedViews({ filter, health }: { readonly filter: TaskListFilter; reado
 
 /** One view for each health state, with its number of schedules if that is known. */
 function listBuiltInViews(health: HealthReport | null): readonly SavedView[] {
-  const counts = health && (health.kinds?.schedules ?? { ...health.tasks, truncated: health.truncated });
+  const counts = health?.kinds.schedules ?? null;
   const count = (key: keyof HealthReport['tasks']): string =>
     counts === null ? '' : ` ${counts.truncated && key !== 'total' ? '~' : ''}${counts[key].toLocaleString('en')}`;
   return [
-    { name: `Schedules${health?.kinds ? count('total') : ''}`, address: taskListUrl({}) },
+    { name: `Schedules${count('total')}`, address: taskListUrl({}) },
     ...HEALTH_STATES.map((state) => ({
       name: `${state.charAt(0).toUpperCase()}${state.slice(1)}${count(state)}`,
       address: taskListUrl({ health: state }),
