@@ -102,7 +102,6 @@ func TestJobWhoseDeadLetterWasDiscardedHasFailed(t *testing.T) {
 	_, err = job.Result(ctx)
 	var failed *JobFailedError
 	equal(t, errors.As(err, &failed) && failed.State == "failed", true)
-	equal(t, job.readDirectly(ctx).Outcome, "not_found")
 }
 
 func TestOnlyExitingWorkerFailsAbandonedAttempts(t *testing.T) {

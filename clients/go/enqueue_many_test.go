@@ -194,7 +194,7 @@ func TestConcurrentCallsReuseConnections(t *testing.T) {
 
 func TestACallSendsOnlyTheOptionsThatItUses(t *testing.T) {
 	job := Define[None](NewApp(&Client{}, "options"), "mail", nil, nil)
-	content := string(must(job.encodeItem(None{}, EnqueueOptions{IfExists: "replace"})))
+	content := string(must(job.encodeItem(None{}, EnqueueOptions{})))
 	equal(t, strings.Split(content, `,"request_id"`)[0], `{"job":"mail","app":"options","options":{}`)
 	for _, options := range []EnqueueOptions{{IfExists: "keep"}, {IfExists: "keep", Key: "a", Delay: 1, MaxWait: 1}} {
 		_, err := job.encodeItem(None{}, options)

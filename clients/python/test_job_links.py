@@ -90,11 +90,13 @@ class Jobs(AppTestCase):
         (logged,) = logs.output
         self.assertRegex(logged, "monthly:report:acme: .* every Wednesday")
 
-    def test_an_empty_after_is_not_sent(self) -> None:
+    def test_an_empty_after_means_no_upstream_jobs(self) -> None:
         define(self.app, a={"schedule": DISTANT_CRON, "after": []}, b={"schedule": DISTANT_CRON, "after": None})
-        with patch.object(nodes, "put", wraps=nodes.put) as put:
-            self.app.sync()
-        self.assertEqual(["after" in call.args[1] for call in put.call_args_list], [False, False])
+        self.app.sync()
+        for job in ("a", "b"):
+            task = nodes.get(f"key:{self.app.name}:{job}")
+            assert task is not None
+            self.assertIsNone(task["after"])
 
     def test_a_definition_rejects_a_wrong_after(self) -> None:
         cases: list[tuple[Any, str]] = [

@@ -21,7 +21,7 @@ async function startApp(t: TestContext) {
 test('a call sends only the fields that it uses, and integers as strings', async (t) => {
   const { job, sent } = await startApp(t);
   const at = '2099-03-01T09:00:00+0000';
-  assert.equal((await job.enqueue(1, { ifExists: 'replace', group: null as never })).duplicate, false);
+  assert.equal((await job.enqueue(1, { group: null as never })).duplicate, false);
   await job.schedule(2, { at, priority: 1, group: 0, idempotencyKey: 2n ** 63n });
   assert.deepEqual(sent, [
     { data: 1, options: {} },

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { connect, defineJob, type JobDefinition } from '../../../src/client/client.ts';
 import { startNode } from '../../../src/embedded/embedded.ts';
-import { startFakeNode } from '../../cli/cli-harness.ts';
 import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 
