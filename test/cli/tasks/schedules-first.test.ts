@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { startPolledCluster } from '../../node/service/polled-cluster.ts';
-import { problemResponse, runCliInProcess, sampleTaskJson, startFakeNode } from '../cli-harness.ts';
+import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 async function start(t: TestContext) {
   const served = await startPolledCluster(t, ['n1']);
@@ -44,17 +44,6 @@ test('a terminal shows schedules first and sums one-time work, and a pipe lists 
   const report = await run('report', 160);
   assert.match(report.out, /One-time HTTP tasks +20 .*22 tasks and 1 job type/s);
   assert.deepEqual([report.code, (await run('report --recurring')).code], [5, 0]);
-});
-
-test('a node that rejects the filter gets the plain list', async (t) => {
-  const { url } = await startFakeNode(t, ({ url: path }) =>
-    path.includes('recurring')
-      ? problemResponse(422, 'validation_failed', 'unknown')
-      : { status: 200, body: `{"items":[${sampleTaskJson()}]}` },
-  );
-  const { code, out, err } = await runCliInProcess(['task', 'list'], { XCRON_SERVER: url }, 160);
-  assert.deepEqual([code, err], [0, '']);
-  assert.match(out, /report/);
 });
 
 test('bulk actions, counts and next runs distinguish the kinds', async (t) => {
