@@ -1,6 +1,7 @@
 package xcron
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log"

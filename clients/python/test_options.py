@@ -54,10 +54,8 @@ class Options(AppTestCase):
         task = nodes.update(task["id"], {"variables": "off", "alert_after": None})
         self.assertEqual([task["variables"], task["alert_after"]], ["off", None])
         read: Any = {**definition, "variables": "off", "alert_after": None, "failed_runs": None}
-        with patch.object(nodes, "_send", wraps=nodes._send) as send:
-            nodes.put("dated", read)
-            nodes.create(read)
-        self.assertEqual([call.args[2] for call in send.call_args_list], [definition, definition])
+        self.assertEqual(nodes.put("dated", read)[1], "unchanged")
+        self.assertEqual(nodes.create(read)["variables"], "off")
 
     def test_unknown_fields_are_sent_back(self) -> None:
         stored = {"budget": 5, "callback": {"url": "xcron://a/", "proxy": "eu"}, "retry": {"curve": "flat"}}

@@ -84,8 +84,8 @@ test('the client keeps unknown fields between get and put, also in nested object
   assert.deepEqual(JSON.parse(node.requests.at(-1)?.body ?? ''), task);
 });
 
-test('the client writes and resets `variables` and `alert_after`, and sends back no defaults', async (t) => {
-  const { xcron, node } = await connectTestClient(t);
+test('the client writes and resets `variables` and `alert_after`, and can send them back', async (t) => {
+  const { xcron } = await connectTestClient(t);
   const definition = { schedule: DISTANT_CRON, callback: { url: `https://shop.example/?day=\${run.date-1d}` } };
   const { task } = await xcron.put('k', { ...definition, variables: 'url', alert_after: 3 });
   assert.deepEqual([task.callback.url, task.variables, task.alert_after], [definition.callback.url, 'url', 3]);
@@ -93,14 +93,9 @@ test('the client writes and resets `variables` and `alert_after`, and sends back
   assert.deepEqual([variables, alert_after], ['off', null]);
 
   const read = { ...definition, variables, alert_after, failed_runs: null };
-  const before = node.requests.length;
-  await xcron.put('k', read);
-  await xcron.create(read);
-  await xcron.putAll([{ ...read, key: 'k' }]);
-  const [put, ...others] = node.requests.slice(before).map(({ body }) => body);
-  assert.equal(put, JSON.stringify(definition));
-  assert.equal(others.length, 2);
-  assert.doesNotMatch(others.join(), /variables|alert_after|failed_runs/);
+  assert.equal((await xcron.put('k', read)).result, 'unchanged');
+  assert.equal((await xcron.putAll([{ ...read, key: 'k' }]))[0]?.result, 'unchanged');
+  assert.equal((await xcron.create(read)).variables, 'off');
 });
 
 test('the schedule of a job takes `alert_after`, and a job without a schedule rejects it', async (t) => {

@@ -20,16 +20,12 @@ type CopySender<Result> = (headers: Readonly<Record<string, string>>) => Promise
 export class RequestCopies<Result> {
   readonly #id = createRequestId();
   readonly #classify: (result: Result) => CopyOutcome;
+  /** The copies that have or may have been executed, including those in flight. */
   #possibleExecutions = 0;
   #lastUnknown: Result | undefined;
 
   constructor(classify: (result: Result) => CopyOutcome) {
     this.#classify = classify;
-  }
-
-  /** The copies that have or may have been executed, including those in flight. */
-  get possibleExecutions(): number {
-    return this.#possibleExecutions;
   }
 
   /** Returns the result to report for the whole request. That its last copy was not executed says nothing about the others. */
@@ -48,8 +44,8 @@ export class RequestCopies<Result> {
     if (outcome === 'not-executed') this.#possibleExecutions -= 1;
     if (outcome === 'unknown') this.#lastUnknown = result;
     if (!isFinal(outcome) || isRetry || this.#possibleExecutions === 1) return result;
-    // The first copy has won against a hedged one, which only the record of a retry can stop. A node without request ids
-    // executes that retry again, so its response is the less accurate one.
+    // The first copy has won against a hedged one, which only the record of a retry can stop. A replayed response can
+    // omit fields such as `changed`, so the first one is the more accurate.
     const retried = await this.send(sendCopy);
     return outcome === 'succeeded' && isFinal(this.#classify(retried)) ? result : retried;
   }

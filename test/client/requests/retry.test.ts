@@ -4,18 +4,22 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';
 import { ERROR_CATALOGUE } from '../../../src/api/http/responses/error-catalogue.ts';
 import { connect } from '../../../src/client/client.ts';
+import { startNode } from '../../../src/embedded/embedded.ts';
 import { problemResponse, sampleTaskJson, startFakeNode } from '../../cli/cli-harness.ts';
-import { connectTestClient } from '../test-client.ts';
+import { DISTANT_CRON } from '../../harness/schedules.ts';
 
-const TASK = { schedule: '@daily', callback: { url: 'http://127.0.0.1:9000/run' } };
+const TASK = { schedule: DISTANT_CRON, callback: { url: 'http://127.0.0.1:9000/run' } };
 
 /** Connects through a proxy that forwards every request, but can replace the next response with a 503. */
 async function connectThroughProxy(t: TestContext) {
-  const { xcron: direct, node } = await connectTestClient(t);
+  const node = await startNode({ log: () => {} });
+  t.after(node.stop);
   let replacement: string | null = null;
-  const proxy = await startFakeNode(t, async ({ method, url, body }) => {
-    const request = body === '' ? { method } : { method, body, headers: { 'content-type': 'application/json' } };
-    const response = await fetch(node.url + url, request);
+  const proxy = await startFakeNode(t, async ({ method, url, body, headers: received }) => {
+    const headers = Object.entries(received).flatMap(([name, value]) =>
+      name === 'content-type' || name.startsWith('xcron-') ? [[name, String(value)]] : [],
+    );
+    const response = await fetch(node.url + url, { method, headers, body: body || null });
     const forwarded = { status: response.status, body: await response.text() };
     const lost = replacement;
     replacement = null;
@@ -24,7 +28,7 @@ async function connectThroughProxy(t: TestContext) {
   const loseNextResponse = (body = 'upstream connect error'): void => {
     replacement = body;
   };
-  return { direct, proxy, xcron: connect({ url: proxy.url }), loseNextResponse };
+  return { direct: node.client, proxy, xcron: connect({ url: proxy.url }), loseNextResponse };
 }
 
 test('skip is not repeated after a 503 from a proxy, even if the body has a code', async (t) => {
