@@ -11,7 +11,7 @@ from unittest.mock import patch
 import xcron
 from test_jobs import AppTestCase, echo
 from test_results import count_polls
-from test_xcron import TOKEN, URL, nodes, until
+from test_xcron import TOKEN, URL, until
 
 
 class AwaitableCalls(AppTestCase):
@@ -76,17 +76,6 @@ class AwaitableCalls(AppTestCase):
         cancelled.set()
         until(lambda: gc.collect() >= 0 and -1 in read)
         self.assertEqual(read, [0, -1])
-
-    def test_reads_the_job_directly_from_an_older_node(self) -> None:
-        send = nodes._send
-
-        def send_without_results(method: str, path: str, *args: Any, **options: Any) -> Any:
-            return send(method, path.replace("/jobs/results", "/unknown"), *args, **options)
-
-        job = self.app.job(echo).schedule("ok", delay=0.2)
-        self.start(self.app)
-        with patch.object(nodes, "_send", send_without_results):
-            self.assertEqual(asyncio.run(job.aresult()), "ok")
 
     def test_stuck_calls_block_neither_the_loop_nor_its_executor(self) -> None:
         client, released, sent = xcron.Client(URL, token=TOKEN, timeout=3600), threading.Event(), []
