@@ -1,3 +1,5 @@
+import displayWidth from 'fast-string-width';
+
 type Row = readonly string[];
 
 interface Column {
@@ -85,14 +87,4 @@ function wrapText(text: string, width: number): Row {
     line += part;
   }
   return [...lines, line.trimEnd()];
-}
-
-/** East Asian characters and emoji are two columns wide in a terminal. */
-const WIDE_CHARACTER =
-  /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{1f300}-\u{1faff}]/u;
-
-function displayWidth(cell: string): number {
-  let width = 0;
-  for (const character of cell) width += WIDE_CHARACTER.test(character) ? 2 : 1;
-  return width;
 }
