@@ -1,18 +1,19 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import fc from 'fast-check';
-import { extractJsonMemberText, prettyPrintJson } from '../../src/ui/api/json-text.ts';
+import { extractRawJson } from '../../src/lib/text/json-span.ts';
+import { prettyPrintJson } from '../../src/ui/api/json-text.ts';
 import { randomizedTest } from '../support/randomized.ts';
 
 describe('token-level JSON functions', () => {
-  test('extractJsonMemberText returns the exact source text of a nested member', () => {
+  test('extractRawJson returns the exact source text of a nested member', () => {
     const body = '{ "2":1, "1": 1.0, "k":[ 289057701458138645, "}\\"" ], "k":4 }';
     const response = `{"name":"body\\":{","body":"not this","callback":{"headers":{"body":"nor this"},"body":${body}},"x":[1]}`;
-    assert.equal(extractJsonMemberText(response, ['callback', 'body']), body);
-    assert.equal(extractJsonMemberText(response, ['callback', 'none']), undefined);
-    assert.equal(extractJsonMemberText(response, ['none', 'body']), undefined);
+    assert.equal(extractRawJson(response, ['callback', 'body']), body);
+    assert.equal(extractRawJson(response, ['callback', 'none']), null);
+    assert.equal(extractRawJson(response, ['none', 'body']), null);
     for (const value of ['null', '"a:b"', '-1e3', '[]', '{}'])
-      assert.equal(extractJsonMemberText(`{"callback": {"body" : ${value} } }`, ['callback', 'body']), value);
+      assert.equal(extractRawJson(`{"callback": {"body" : ${value} } }`, ['callback', 'body']), value);
   });
 
   test('prettyPrintJson does not backtrack exponentially on an unterminated string', () => {
@@ -34,7 +35,7 @@ describe('token-level JSON functions', () => {
       fc.property(fc.json(), (text) => {
         const value = JSON.parse(text);
         assert.equal(prettyPrintJson(JSON.stringify(value)), JSON.stringify(value, null, 2));
-        assert.equal(extractJsonMemberText(`{"a":{"b":${text}}}`, ['a', 'b']), text);
+        assert.equal(extractRawJson(`{"a":{"b":${text}}}`, ['a', 'b']), text);
       }),
     );
   });

@@ -1,4 +1,5 @@
 import { LogIn, LogOut } from 'lucide-preact';
+import { extractRawJson } from '../../lib/text/json-span.ts';
 import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
@@ -6,7 +7,7 @@ import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { DEFAULT_JOB_PRIORITY } from '../../tasks/limits.ts';
 import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { ApiClient } from '../api/client.ts';
-import { extractJsonMemberText, prettyPrintJson } from '../api/json-text.ts';
+import { prettyPrintJson } from '../api/json-text.ts';
 import type { Attempt, Execution, Task, WorkerListResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert } from '../components/alert.tsx';
@@ -17,9 +18,7 @@ import { Timestamp, useNow } from '../components/timestamp.tsx';
 
 /** Returns the JSON text that a handler receives. The body of a typed job wraps it in an envelope. */
 export const getJobPayload = (task: Task, bodyText: string | null): string | null =>
-  bodyText === null || destinationOf(task).job === null
-    ? bodyText
-    : (extractJsonMemberText(bodyText, ['data']) ?? null);
+  bodyText === null || destinationOf(task).job === null ? bodyText : extractRawJson(bodyText, ['data']);
 
 /** Takes JSON text instead of a value, because parsing would round large numbers. */
 export function JsonPanel({ title, text }: { readonly title: 'Payload' | 'Result'; readonly text: string | null }) {
