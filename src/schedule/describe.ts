@@ -8,6 +8,7 @@ import {
   formatList,
   formatOrdinal,
   formatRanges,
+  MONTH_NAMES,
   padTwoDigits,
   toConsecutiveRanges,
   WEEKDAY_NAMES,
@@ -69,8 +70,6 @@ function describeDuration(durationMs: number): string {
   return parts.join(' ').replace(/^1 (?=\w+$)/, '');
 }
 
-const MONTHS = ' January February March April May June July August September October November December'.split(' ');
-
 /** Returns '' if the expression fires on every day. */
 function describeDays(days: CronDaySets, months: readonly number[]): string {
   const inMonths = months.length === 12 ? '' : ` in ${describeMonths(months)}`;
@@ -90,7 +89,7 @@ function describeDates({ dates, specialDates }: CronDaySets, months: readonly nu
   const [date, ...others] = dates;
   const [month, ...otherMonths] = months ?? [];
   const oneDate = date !== undefined && others.length === 0 && specialDates.length === 0;
-  if (oneDate && month !== undefined && otherMonths.length === 0) return `${date} ${MONTHS[month]}`;
+  if (oneDate && month !== undefined && otherMonths.length === 0) return `${date} ${MONTH_NAMES[month - 1]}`;
   const ofMonths = months === null || months.length === 12 ? 'of the month' : `of ${describeMonths(months)}`;
   const special = specialDates.map(describeSpecialDate);
   if (date === undefined) return `${formatList(special)} ${ofMonths}`;
@@ -114,7 +113,7 @@ function describeMonths(months: readonly number[]): string {
     12,
   );
   if (step !== null && months.length > 2) return `every ${formatOrdinal(step)} month from January`;
-  return formatRanges(months, (month) => MONTHS[month] ?? '');
+  return formatRanges(months, (month) => MONTH_NAMES[month - 1] ?? '');
 }
 
 function describeWeekdays({ weekdays, specialWeekdays }: CronDaySets): string {

@@ -1,3 +1,7 @@
+export const MONTH_NAMES: readonly string[] =
+  'January February March April May June July August September October November December'.split(' ');
+export const MONTH_ABBREVIATIONS: readonly string[] = MONTH_NAMES.map((name) => name.slice(0, 3));
+
 export const WEEKDAY_NAMES = [
   'Sunday',
   'Monday',

@@ -1,11 +1,12 @@
 import { WEEKDAY_ABBREVIATIONS } from './cron/cron-fields.ts';
 import { localToInstantSec } from './cron/cron-fires.ts';
+import { MONTH_ABBREVIATIONS } from './format-values.ts';
 import { formatLocalTime } from './preview.ts';
 import { findZone } from './zones/time-zone.ts';
 
 /** Timestamp formats of other programs, such as `2027-01-01 09:00:00+00` and `Fri, 01 Jan 2027 09:00:00 GMT`. */
 
-const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
+const MONTHS = MONTH_ABBREVIATIONS.map((name) => name.toLowerCase());
 const WEEKDAY = `(?:(?<weekday>${WEEKDAY_ABBREVIATIONS.join('|')})[a-z]*,? )?`;
 const MONTH = `(?<month>${MONTHS.join('|')})[a-z]*`;
 const DAY = '(?<day>\\d{1,2})';

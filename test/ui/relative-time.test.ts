@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { formatDuration, formatRelativeTime, formatStartTime } from '../../src/ui/components/relative-time.ts';
+import { formatRelativeTime, formatStartTime } from '../../src/ui/components/relative-time.ts';
 import { setDisplayZone } from '../../src/ui/components/time-zone.ts';
 import { resolveTimeBound } from '../../src/ui/runs/run-query.ts';
 
@@ -18,18 +18,6 @@ for (const [offsetMs, expected] of [
 ] as const) {
   test(`a time ${offsetMs} ms from now is formatted as "${expected}"`, () =>
     assert.equal(formatRelativeTime(NOW_MS + offsetMs, NOW_MS), expected));
-}
-
-for (const [ms, expected] of [
-  [0, '0 s'],
-  [999, '0 s'],
-  [59_999, '59 s'],
-  [70_472, '1 min 10 s'],
-  [3_600_000, '1 h'],
-  [3_725_000, '1 h 2 min'],
-  [86_400_000 + 59_000, '1 d'],
-] as const) {
-  test(`a duration of ${ms} ms is formatted as "${expected}"`, () => assert.equal(formatDuration(ms), expected));
 }
 
 test('a start time includes the day unless it is today', () => {

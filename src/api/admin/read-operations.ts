@@ -1,4 +1,5 @@
 import { Type } from 'typebox';
+import { toSnakeCase } from '../../lib/text/snake-case.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ClusterStatus } from '../../node/cluster/status.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../../node/observability/limits.ts';
@@ -261,8 +262,6 @@ function toAuditRecordJson({
     ended_at: ended === undefined ? null : new Date(ended.atMs).toISOString(),
   };
 }
-
-const toSnakeCase = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
 export const createTraceHeader = (node: SchedulerNode, nodes: readonly string[]): TraceHeader => ({
   format: TRACE_FORMAT,

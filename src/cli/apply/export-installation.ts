@@ -1,12 +1,12 @@
 import { isRecord } from '../../lib/base/is-record.ts';
 import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
-import { toQueryString } from '../client/task-requests.ts';
 import { adaptBodyToFormat, type ExportedTask, type ExportOptions, formatTaskFile, toExportedTask } from './export.ts';
 import { omitOrphanedTasks } from './export-links.ts';
 import { SETTING_SECTIONS } from './section-names.ts';

@@ -1,7 +1,7 @@
+import { toQueryString } from '../../lib/text/query-string.ts';
 import type { ApiClient } from './api-client.ts';
 import type { ReceivedFrom } from './received.ts';
 import { formatCells } from './show-response.ts';
-import { toQueryString } from './task-requests.ts';
 import { qualifyName } from './task-responses.ts';
 
 const COUNTS = ['queued', 'running', 'scheduled', 'failed'] as const;

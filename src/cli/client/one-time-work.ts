@@ -1,7 +1,7 @@
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { HEALTH_STATES } from '../../tasks/health/health-states.ts';
 import type { ApiClient } from './api-client.ts';
 import type { ReceivedFrom } from './received.ts';
-import { toQueryString } from './task-requests.ts';
 
 /** On a terminal, one-time work is summed below the schedules. */
 

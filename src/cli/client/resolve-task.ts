@@ -1,9 +1,10 @@
 import { PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { EXIT_CODES } from '../action.ts';
 import type { ApiClient, ApiFailure } from './api-client.ts';
-import { buildTaskPath, toQueryString } from './task-requests.ts';
+import { buildTaskPath } from './task-requests.ts';
 import { qualifyName, type ReceivedTask } from './task-responses.ts';
 
 /** The node matches any part of a name, so a short name can match millions of jobs. */

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { createServerSentEventReader, type ServerSentEvent } from '../../lib/text/server-sent-events.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -13,7 +14,6 @@ import {
   printUsageError,
   type ServerOptions,
 } from '../client/server-options.ts';
-import { toQueryString } from '../client/task-requests.ts';
 import { waitForStopOrClosedPipe } from '../process-exit.ts';
 
 export function addEventsCommand(program: Command, run: ActionRunner): void {

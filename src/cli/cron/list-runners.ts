@@ -1,6 +1,6 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { toQueryString } from '../../lib/text/query-string.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import { toQueryString } from '../client/task-requests.ts';
 
 /** The `sdk` of a runner in the list of workers. The version is the fingerprint of its crontab, unless it is stopping. */
 export const PRODUCT = 'xcron-cron';

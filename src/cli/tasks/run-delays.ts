@@ -1,10 +1,10 @@
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { LATE_AFTER_MS } from '../../tasks/limits.ts';
 import {
   describeDeferral,
   describeWait,
   describeWaitCause,
   describeWithheld,
-  formatWaitDuration,
   RUN_WAIT_REASONS,
   WITHHELD_CAUSES,
 } from '../../tasks/runs/waits.ts';
@@ -49,7 +49,7 @@ export function describeRunDelays(execution: ReceivedRun, hasWorker: boolean): r
   });
   const upstreamWaitMs = dueAtMs - toMs(openedAt);
   if (upstreamWaitMs > LATE_AFTER_MS)
-    lines.unshift(`Run ${run} waited ${formatWaitDuration(upstreamWaitMs)} for its upstream tasks`);
+    lines.unshift(`Run ${run} waited ${formatDuration(upstreamWaitMs)} for its upstream tasks`);
   const queued = describeQueued(execution.queued);
   return queued === '' ? lines : [...lines, `Run ${run} is queued ${queued}`];
 }
@@ -69,14 +69,14 @@ function describeAttempt(
   const facts: string[] = [];
   for (const { reason, name = null, duration_ms = Number.NaN } of attempt.waits ?? []) {
     unrecordedMs -= duration_ms;
-    const duration = formatWaitDuration(duration_ms);
+    const duration = formatDuration(duration_ms);
     if (reason === undefined || !RUN_WAIT_REASONS.includes(reason)) facts.push(`queued ${duration} (${reason ?? ''})`);
     // The wait after a deferral is stored as a backoff, although nothing has failed.
     else if (reason === 'backoff' && describeDeferral(previous) !== null)
       facts.push(`waited ${duration} after the ${previous.deferred === 'snoozed' ? 'snooze' : 'deferral'}`);
     else facts.push(describeWait({ reason, name, duration_ms }));
   }
-  if (unrecordedMs > LATE_AFTER_MS) facts.push(`delayed ${formatWaitDuration(unrecordedMs)} with no recorded reason`);
+  if (unrecordedMs > LATE_AFTER_MS) facts.push(`delayed ${formatDuration(unrecordedMs)} with no recorded reason`);
   if (!isWithheld) return deferral === null ? facts : [...facts, deferral];
   const { withheld_reason: cause = null } = attempt;
   const isKnown = cause === null || WITHHELD_CAUSES.includes(cause);

@@ -1,8 +1,9 @@
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { formatCells, printLines } from '../client/show-response.ts';
-import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
 import { printWriteEffects } from '../client/write-effects.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';

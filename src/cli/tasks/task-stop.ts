@@ -1,9 +1,10 @@
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { resolveTask } from '../client/resolve-task.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { printResponse } from '../client/show-response.ts';
-import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
 import type { ReceivedRun } from '../client/task-responses.ts';
 
 const UNFINISHED_STATES = 'waiting,attempting,running';

@@ -1,5 +1,6 @@
 import { EXECUTION_PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
 import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { truncateText } from '../../lib/text/untrusted-text.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
@@ -7,7 +8,7 @@ import { getJobType } from '../../tasks/jobs/job-type.ts';
 import { describeWorker, formatErrorMessage } from '../../tasks/runs/attempt-errors.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import type { Cells } from '../client/show-response.ts';
-import { buildTaskPath, toQueryString } from '../client/task-requests.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
 import {
   formatAttemptResponse,
   type ReceivedAttempt,

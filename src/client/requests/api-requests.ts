@@ -1,3 +1,4 @@
+import { toQueryString } from '../../lib/text/query-string.ts';
 import { toValidationError } from '../errors.ts';
 import type { CallOptions, Changed, ReadOptions } from '../types.ts';
 import { createRequestId } from './request-id.ts';
@@ -34,7 +35,7 @@ export function createApiRequests(call: ReturnType<typeof createRequestSender>) 
     writeOnce('POST', `/v1/cluster/${operation}`, body, options);
 
   const read = <Body>(path: string, options: ReadOptions = {}, query: object = {}): Promise<Body> =>
-    request('GET', `${path}${toQueryString({ ...query, consistency: options.consistency })}`, options);
+    request('GET', `${path}${serializeQuery({ ...query, consistency: options.consistency })}`, options);
 
   async function* paginate<Item>(
     path: string,
@@ -54,14 +55,9 @@ export function createApiRequests(call: ReturnType<typeof createRequestSender>) 
 /** Returns a header with a new idempotency key, which makes a request safe to retry. */
 export const idempotencyHeader = (): Readonly<Record<string, string>> => ({ 'idempotency-key': createRequestId() });
 
-export function toQueryString(query: object): string {
+export function serializeQuery(query: object): string {
   assertValidDates(query);
-  const given = Object.entries(query).flatMap(([name, value]: [string, unknown]): [string, string][] =>
-    value === undefined || value === null || value === false
-      ? []
-      : [[name, value instanceof Date ? value.toISOString() : String(value)]],
-  );
-  return given.length === 0 ? '' : `?${new URLSearchParams(given)}`;
+  return toQueryString(query);
 }
 
 export function serializeBody(body: unknown): string {

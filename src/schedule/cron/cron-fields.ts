@@ -1,4 +1,5 @@
 import { CronExpressionParser } from 'cron-parser';
+import { MONTH_NAMES } from '../format-values.ts';
 import { CACHED_FIELD_ITEMS_MAX } from '../limits.ts';
 import { createLruMap } from '../lru-map.ts';
 
@@ -26,7 +27,7 @@ export interface CronFieldRule {
   readonly range: string;
 }
 
-const LONG_MONTHS = 'JANUARY FEBRUARY MARCH APRIL MAY JUNE JULY AUGUST SEPTEMBER OCTOBER NOVEMBER DECEMBER'.split(' ');
+const LONG_MONTHS = MONTH_NAMES.map((name) => name.toUpperCase());
 const LONG_DAYS = 'SUNDAY MONDAY TUESDAY WEDNESDAY THURSDAY FRIDAY SATURDAY'.split(' ');
 const abbreviate = (name: string): string => name.slice(0, 3);
 /** The three-letter weekday names, starting with Sunday. */

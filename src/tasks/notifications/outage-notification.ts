@@ -1,4 +1,5 @@
 import { serializeDuration } from '../../lib/text/duration.ts';
+import { formatWholeSeconds } from '../../lib/text/format-duration.ts';
 import { formatTimestamp } from '../../lib/text/timestamp.ts';
 import type { Outage, TargetChanges, TargetRecovery } from '../retries/outage.ts';
 import type { TaskDefinition } from '../task.ts';
@@ -46,7 +47,7 @@ export function buildBacklogNotification(
   summary: FailureSummary | null = null,
   dashboardUrl: string | null = null,
 ): TaskDefinition {
-  const longest = formatRoundedDuration(nowMs - oldestDueAtMs);
+  const longest = formatWholeSeconds(nowMs - oldestDueAtMs);
   const where = labels.namespace === undefined ? '' : ` in namespace ${labels.namespace}`;
   const runs =
     waiting === 1 ? `1 run${where} has waited ${longest}` : `${waiting} runs${where} have waited up to ${longest}`;
@@ -110,27 +111,9 @@ function formatRecovery(one: TargetRecovery): string {
   const runs = [
     ...(delivered === 0
       ? []
-      : [`${delivered} ${delivered === 1 ? 'run' : 'runs'} delivered in ${formatRoundedDuration(tookMs)}`]),
+      : [`${delivered} ${delivered === 1 ? 'run' : 'runs'} delivered in ${formatWholeSeconds(tookMs)}`]),
     ...(waiting === 0 ? [] : [`${waiting} still waiting`]),
   ];
-  const back = `${nameOf(one)} recovered after ${formatRoundedDuration(backAtMs - sinceMs)}`;
+  const back = `${nameOf(one)} recovered after ${formatWholeSeconds(backAtMs - sinceMs)}`;
   return runs.length === 0 ? back : `${back}; ${runs.join(', ')}`;
-}
-
-/**
- * Formats a duration in its two largest units, such as `7 min 42 s`. It is rounded to whole seconds, and at least one.
- */
-function formatRoundedDuration(ms: number): string {
-  const seconds = Math.max(1, Math.round(ms / 1_000));
-  const parts: readonly (readonly [count: number, unit: string])[] = [
-    [Math.floor(seconds / 86_400), 'd'],
-    [Math.floor(seconds / 3_600) % 24, 'h'],
-    [Math.floor(seconds / 60) % 60, 'min'],
-    [seconds % 60, 's'],
-  ];
-  const first = parts.findIndex(([count]) => count > 0);
-  return parts
-    .slice(first, first + 2)
-    .flatMap(([count, unit]) => (count === 0 ? [] : [`${count} ${unit}`]))
-    .join(' ');
 }

@@ -1,4 +1,4 @@
-import { formatWaitDuration } from '../runs/waits.ts';
+import { formatDuration } from '../../lib/text/format-duration.ts';
 
 /** The size of the state above which finished one-time work is deleted early. Since entry version 16. */
 export type SizeLimit =
@@ -76,5 +76,5 @@ export function describeKeptHistory({ size, size_bytes, disk_limit_bytes, kept_m
     size === 'auto' && disk_limit_bytes !== undefined
       ? `The disks have room for a state of ${serializeSize(disk_limit_bytes)}. xcron currently`
       : `The size limit of ${serializeSize(size_bytes)}`;
-  return `${cause} keeps ${formatWaitDuration(kept_ms)} of finished one-time work`;
+  return `${cause} keeps ${formatDuration(kept_ms)} of finished one-time work`;
 }

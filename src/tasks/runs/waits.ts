@@ -1,3 +1,4 @@
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import type { LongRequestCause } from '../health/long-requests.ts';
 
 /** Why a run was not sent earlier: the stored form, the API form and the wording that the CLI and the dashboard share. */
@@ -81,16 +82,6 @@ export function capWaits(waits: readonly StoredWait[], maxMs: number): readonly 
   return capped;
 }
 
-/** Formats a duration for a sentence: `250 ms`, `1.5 s`, `45 s`, `2 min 10 s`, `3 h 5 min`. */
-export function formatWaitDuration(ms: number): string {
-  if (ms < 1_000) return `${Math.round(ms)} ms`;
-  if (ms < 10_000) return `${Math.round(ms / 100) / 10} s`;
-  const seconds = Math.round(ms / 1_000);
-  if (seconds < 60) return `${seconds} s`;
-  const [count, unit, subunit] = seconds < 3_600 ? [seconds, 'min', 's'] : [Math.round(seconds / 60), 'h', 'min'];
-  return `${Math.floor(count / 60)} ${unit}${count % 60 === 0 ? '' : ` ${count % 60} ${subunit}`}`;
-}
-
 /** Describes the cause as a phrase that follows "queued": "behind limit `warehouse-db`". */
 export function describeWaitCause({
   reason,
@@ -133,7 +124,7 @@ export function describeWaitCause({
 
 /** Describes a wait: "queued 45 s behind limit `warehouse-db`". */
 export const describeWait = (wait: Wait): string =>
-  `${wait.reason === 'backoff' ? 'waited' : 'queued'} ${formatWaitDuration(wait.duration_ms)} ${describeWaitCause(wait)}`;
+  `${wait.reason === 'backoff' ? 'waited' : 'queued'} ${formatDuration(wait.duration_ms)} ${describeWaitCause(wait)}`;
 
 /** Why a node returned a claim without sending the request. Each text follows "not sent: ". */
 const WITHHELD_DESCRIPTIONS = {

@@ -2,7 +2,7 @@ import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { setNewest } from '../../lib/collections/recent-map.ts';
 import { isBackNavigation } from '../components/scroll-position.ts';
 import type { ApiClient, QueryParams, ResponseParser } from './client.ts';
-import { toQueryString } from './client.ts';
+import { serializeQuery } from './client.ts';
 import type { RequestProblem } from './problem.ts';
 
 /** The state of a GET request that is polled while its component is mounted. */
@@ -42,7 +42,7 @@ export function useFetch<T>(
   interval: number | ((value: T) => number),
   read?: ResponseParser<T>,
 ): FetchState<T> {
-  const url = path === null ? null : path + toQueryString(query);
+  const url = path === null ? null : path + serializeQuery(query);
   const [state, setState] = useState<State<T>>(() => {
     // On back navigation, the cached response renders the page at once, so the scroll position can be restored.
     const cached = url !== null && isBackNavigation() ? (cache.get(url) as T | undefined) : undefined;

@@ -1,6 +1,6 @@
+import { formatWholeSeconds } from '../../lib/text/format-duration.ts';
 import type { MemberChange } from '../../tasks/cluster/cluster-history.ts';
 import type { ClusterHistoryResponse, ClusterResponse, MemberResponse, Target } from '../api/responses.ts';
-import { formatDuration } from '../components/relative-time.ts';
 import type { LiveEvent } from '../live/live-events.ts';
 import { describeFailureReason } from '../runs/run-labels.ts';
 import { formatTargetName } from './target-labels.ts';
@@ -195,7 +195,7 @@ export function formatReplicationLag(
 /** Formats the time since the last contact with a member. A node that has no leader does not know this time. */
 export function formatLastContact({ lag_ms, alive }: Pick<MemberResponse, 'lag_ms' | 'alive'>): string {
   if (lag_ms === null) return alive ? '–' : 'unknown';
-  return lag_ms < 1_000 ? `${lag_ms} ms ago` : `${formatDuration(lag_ms)} ago`;
+  return lag_ms < 1_000 ? `${lag_ms} ms ago` : `${formatWholeSeconds(lag_ms)} ago`;
 }
 
 /**

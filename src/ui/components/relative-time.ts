@@ -26,23 +26,6 @@ export function formatRelativeTime(atMs: number, nowMs: number): string {
   return 'now';
 }
 
-const DURATION_UNITS: readonly (readonly [letter: string, ms: number])[] = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-  ['s', 1_000],
-];
-
-/** Formats a duration with its two largest units, omitting the smaller one if it is zero. */
-export function formatDuration(ms: number): string {
-  const at = DURATION_UNITS.findIndex(([, unitMs]) => ms >= unitMs);
-  const [name, unitMs] = DURATION_UNITS[at] ?? ['s', 1_000];
-  const major = `${Math.floor(ms / unitMs)} ${name}`;
-  const smaller = at < 0 ? undefined : DURATION_UNITS[at + 1];
-  const rest = smaller === undefined ? 0 : Math.floor((ms % unitMs) / smaller[1]);
-  return rest === 0 || smaller === undefined ? major : `${major} ${rest} ${smaller[0]}`;
-}
-
 /** Formats a date and time in the display time zone, without the zone's name. */
 export function formatDateTime(atMs: number): string {
   const at = new Date(atMs);

@@ -1,6 +1,6 @@
+import { formatWholeSeconds } from '../../lib/text/format-duration.ts';
 import type { JobTypeResponse } from '../api/responses.ts';
 import { formatCount, formatMilliseconds } from '../components/numbers.ts';
-import { formatDuration } from '../components/relative-time.ts';
 import type { Column } from '../components/table.tsx';
 import { Missing } from './resource-parts.tsx';
 
@@ -67,7 +67,7 @@ export function describeDrain({ activity, counts }: JobTypeResponse): string | n
   if (activity == null || counts.queued === 0 || activity.drain_ms === 0) return null;
   return activity.drain_ms === null
     ? 'not draining'
-    : `drains in ${keepTogether(formatDuration(Math.max(1_000, activity.drain_ms)))}`;
+    : `drains in ${keepTogether(formatWholeSeconds(activity.drain_ms))}`;
 }
 
 export const describeFailureShare = ({ activity }: JobTypeResponse): string | null =>

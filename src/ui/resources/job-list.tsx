@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { formatWholeSeconds } from '../../lib/text/format-duration.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { JobTypeListResponse, JobTypeResponse } from '../api/responses.ts';
@@ -13,7 +14,6 @@ import { useNamespacedPath } from '../components/namespace.tsx';
 import { PageHeader } from '../components/page-header.tsx';
 import { useHasRole, useUser } from '../components/permission.tsx';
 import { EmptyState } from '../components/placeholders.tsx';
-import { formatDuration } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import type { PageContext } from '../page.ts';
 import { failuresUrl, runsUrl, targetUrl } from '../route.ts';
@@ -140,7 +140,7 @@ export function JobList({ page }: { readonly page: PageContext }) {
               includes failed and cancelled jobs.
               {windowMs === undefined
                 ? ''
-                : ` The chart, p95 duration and share of failures cover the last ${formatDuration(windowMs)}.`}
+                : ` The chart, p95 duration and share of failures cover the last ${formatWholeSeconds(windowMs)}.`}
             </p>
           </>
         )}

@@ -1,4 +1,5 @@
 import { ListOrdered } from 'lucide-preact';
+import { formatWholeSeconds } from '../../lib/text/format-duration.ts';
 import { formatTarget } from '../../tasks/callbacks/target-filter.ts';
 import type { QueueResponse } from '../api/responses.ts';
 import type { FetchState } from '../api/use-fetch.ts';
@@ -7,7 +8,7 @@ import { Fetched } from '../components/fetched.tsx';
 import type { KeyFigure } from '../components/key-figures.tsx';
 import { formatCount } from '../components/numbers.ts';
 import { Panel } from '../components/panel.tsx';
-import { formatDateTimeWithZone, formatDuration } from '../components/relative-time.ts';
+import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import { limitUrl, targetUrl } from '../route.ts';
@@ -50,7 +51,7 @@ export function Age({ since }: { readonly since: string | null }) {
   const sinceMs = Date.parse(since);
   return (
     <time dateTime={since} title={formatDateTimeWithZone(sinceMs)}>
-      {formatDuration(Math.max(0, nowMs - sinceMs))}
+      {formatWholeSeconds(nowMs - sinceMs)}
     </time>
   );
 }

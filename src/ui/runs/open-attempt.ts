@@ -1,7 +1,7 @@
 import { parseDuration } from '../../lib/text/duration.ts';
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { DEFAULT_JOB_DEADLINE_MS } from '../../tasks/limits.ts';
-import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Execution, ResponseOf, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -22,7 +22,7 @@ export function useSender(client: ApiClient, run: Execution | null | undefined):
   return value?.items.find(({ node_id }) => node_id === attempt?.node_id) ?? null;
 }
 
-const formatSeconds = (ms: number): string => formatWaitDuration(Math.max(0, ms < 1_000 ? ms : ms - (ms % 1_000)));
+const formatSeconds = (ms: number): string => formatDuration(Math.max(0, ms < 1_000 ? ms : ms - (ms % 1_000)));
 
 /** Says how long the open attempt has run, and its timeout. Only the sender knows these for an HTTP request. */
 export function describeOpenAttempt(run: Execution, task: Task, sender: Sender | null, nowMs: number): string | null {
@@ -34,14 +34,14 @@ export function describeOpenAttempt(run: Execution, task: Task, sender: Sender |
   const age = formatSeconds(typeof running_ms === 'number' ? running_ms : ageMs);
   const elapsed =
     running_ms === undefined && attempt.started_at === null ? `Claimed ${age} ago.` : `Running for ${age}.`;
-  const deadline = formatWaitDuration(parseDuration(task.deadline ?? '') ?? DEFAULT_JOB_DEADLINE_MS);
+  const deadline = formatDuration(parseDuration(task.deadline ?? '') ?? DEFAULT_JOB_DEADLINE_MS);
   if (attempt.status !== null) return `${elapsed} Timeout: ${deadline}, extensible by reports.`;
   const isReported = typeof timeout_ms === 'number';
   // An attempt keeps the timeout that it started with.
   const storedMs = attempt.task_version === task.version ? parseDuration(task.timeout) : null;
   const timeoutMs = isReported ? timeout_ms : storedMs;
   if (timeoutMs === null) return `${elapsed} Its timeout is unknown, because the task has changed.`;
-  const timeout = formatWaitDuration(timeoutMs);
+  const timeout = formatDuration(timeoutMs);
   if (destinationOf({ callback: run.sent ?? task.callback }).kind === 'worker')
     return `${elapsed} Timeout: ${timeout}, extensible by heartbeats up to ${deadline}.`;
   if (!isReported) return `${elapsed} Timeout: at least ${timeout}.`;

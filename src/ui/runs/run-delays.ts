@@ -1,7 +1,8 @@
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { isPreRequestError } from '../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 import { formatDateTime, formatDateTimeWithZone } from '../components/relative-time.ts';
-import { formatElapsed, startDelayMs } from './run-labels.ts';
+import { startDelayMs } from './run-labels.ts';
 import { buildRunTimeline, describeStartDelay, getRunStartMs } from './run-timeline.ts';
 import { isTrialRun } from './upstream-wait.ts';
 
@@ -19,12 +20,12 @@ export function describeRunStart(run: Execution, nowMs: number): string {
   if (delay !== null) return `${start}, ${delay}.`;
   const lateMs = startDelayMs(new Date(startMs).toISOString(), attempts);
   if (lateMs === null) return `${start}.`;
-  return `${start}, ${startVerbOf(attempts[0]?.error ?? null)} ${formatElapsed(Math.max(0, lateMs))} later.`;
+  return `${start}, ${startVerbOf(attempts[0]?.error ?? null)} ${formatDuration(Math.max(0, lateMs))} later.`;
 }
 
 /** Describes when an attempt was sent, and how long after the previous attempt. */
 export function describeSendTime(startedAt: string, before: Attempt | undefined, error: string | null): string {
   const sent = `${startVerbOf(error)} at ${formatTime(startedAt)}`;
   if (before?.ended_at == null) return sent;
-  return `${sent}, ${formatElapsed(Date.parse(startedAt) - Date.parse(before.ended_at))} after the previous attempt`;
+  return `${sent}, ${formatDuration(Date.parse(startedAt) - Date.parse(before.ended_at))} after the previous attempt`;
 }

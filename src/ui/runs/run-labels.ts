@@ -5,7 +5,7 @@ import {
   describeHandlerError,
   RESPONSE_REJECTED_ERROR,
 } from '../../tasks/runs/attempt-errors.ts';
-import { describeDeferral, describeWithheld, formatWaitDuration } from '../../tasks/runs/waits.ts';
+import { describeDeferral, describeWithheld } from '../../tasks/runs/waits.ts';
 import type { Attempt, LastRun } from '../api/responses.ts';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { formatRelativeTime } from '../components/relative-time.ts';
@@ -154,14 +154,6 @@ export function attemptDurationMs({ started_at, ended_at }: Attempt): number | n
 export function startDelayMs(scheduledAt: string, attempts: readonly Attempt[]): number | null {
   const first = attempts.find(({ number }) => number === 1);
   return first?.started_at == null ? null : Date.parse(first.started_at) - Date.parse(scheduledAt);
-}
-
-export function formatElapsed(ms: number): string {
-  if (ms < 1_000) return `${Math.round(ms)} ms`;
-  if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`;
-  const seconds = Math.round(ms / 1_000);
-  if (seconds >= 3_600) return formatWaitDuration(ms);
-  return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
 }
 
 export const formatStatus = (status: number, target: string | null): string =>

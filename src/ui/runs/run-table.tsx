@@ -1,5 +1,5 @@
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
-import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { Execution, ListedExecution } from '../api/responses.ts';
 import { Badge } from '../components/badge.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
@@ -120,7 +120,7 @@ const buildRunColumns = (nowMs: number, target: string | null): readonly Column<
     isNumeric: true,
     cell(row) {
       const durationMs = row.run === null ? null : lastAttemptDurationMs(row, nowMs);
-      return durationMs === null ? null : formatWaitDuration(durationMs);
+      return durationMs === null ? null : formatDuration(durationMs);
     },
   },
   { title: 'Attempts', isNumeric: true, cell: (row) => (row.run === null ? 0 : (row.attempts.at(-1)?.number ?? 0)) },
@@ -145,7 +145,7 @@ function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number })
     cause?.reason === 'backoff' && row.run !== null && row.attempts.some((one) => one.deferred === 'snoozed');
   return (
     <span>
-      <span class="number">{formatWaitDuration(durationMs)}</span>
+      <span class="number">{formatDuration(durationMs)}</span>
       <span class="quiet">
         {isPartlyExplained ? ', partly ' : ' '}
         {cause === null ? (

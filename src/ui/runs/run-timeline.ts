@@ -1,4 +1,5 @@
-import { describeDeferral, describeWait, formatWaitDuration, type Wait } from '../../tasks/runs/waits.ts';
+import { formatDuration } from '../../lib/text/format-duration.ts';
+import { describeDeferral, describeWait, type Wait } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 import { awaitsUpstream, hasUpstream } from './upstream-wait.ts';
 
@@ -104,8 +105,8 @@ export function describeStartDelay(spans: readonly TimelineSpan[]): string | nul
     else if (span.kind !== 'attempt') unexplainedMs += durationMs;
   }
   const parts = [...sums.values()].map(describeWait);
-  if (upstreamMs > 0) parts.unshift(`waited ${formatWaitDuration(upstreamMs)} for upstream tasks`);
+  if (upstreamMs > 0) parts.unshift(`waited ${formatDuration(upstreamMs)} for upstream tasks`);
   if (unexplainedMs >= UNEXPLAINED_MIN_MS)
-    parts.push(`waited ${formatWaitDuration(unexplainedMs)} for which no reason was recorded`);
+    parts.push(`waited ${formatDuration(unexplainedMs)} for which no reason was recorded`);
   return parts.length === 0 ? null : parts.join(', and ');
 }

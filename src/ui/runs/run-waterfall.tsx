@@ -1,7 +1,8 @@
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { describeWaitCause } from '../../tasks/runs/waits.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { limitUrl, targetUrl } from '../route.ts';
-import { describeAttempt, formatElapsed } from './run-labels.ts';
+import { describeAttempt } from './run-labels.ts';
 import type { TimelineSpan } from './run-timeline.ts';
 
 interface RunWaterfallProps {
@@ -37,7 +38,7 @@ export function RunWaterfall({ startMs, spans, isJob }: RunWaterfallProps) {
               }}
             />
           </span>
-          <span class="waterfall-duration number">{formatElapsed(span.toMs - span.fromMs)}</span>
+          <span class="waterfall-duration number">{formatDuration(span.toMs - span.fromMs)}</span>
         </li>
       ))}
     </ol>

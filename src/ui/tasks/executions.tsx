@@ -1,3 +1,4 @@
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { describeWorker } from '../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
@@ -8,7 +9,6 @@ import {
   attemptDurationMs,
   createNextAttemptFormatter,
   describeAttempt,
-  formatElapsed,
   formatExcerptTitle,
   getRetryAdvice,
   splitExcerpt,
@@ -127,7 +127,7 @@ function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
               on <bdi>{describeWorker(attempt.worker)}</bdi>
             </>
           )}
-          {took === null ? '' : ` · took ${formatElapsed(took)}`}
+          {took === null ? '' : ` · took ${formatDuration(took)}`}
           {attempt.started_at === null ? '' : ` · ${describeSendTime(attempt.started_at, previous, attempt.error)}`}
         </span>
         {condition === null ? null : (

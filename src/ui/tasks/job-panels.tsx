@@ -1,11 +1,11 @@
 import { LogIn, LogOut } from 'lucide-preact';
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { extractRawJson } from '../../lib/text/json-span.ts';
 import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { formatCommandResult } from '../../tasks/jobs/command-result.ts';
 import { DEFAULT_JOB_PRIORITY } from '../../tasks/limits.ts';
-import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import type { ApiClient } from '../api/client.ts';
 import { prettyPrintJson } from '../api/json-text.ts';
 import type { Attempt, Execution, Task, WorkerListResponse } from '../api/responses.ts';
@@ -87,7 +87,7 @@ export function JobHeartbeats({ client, task, runs }: JobHeartbeatProps) {
     }
     const { worker, last_heartbeat_at } = lease;
     const name = `${worker.host ?? worker.id}${worker.pid === null ? '' : ` (pid ${worker.pid})`}`;
-    const silence = formatWaitDuration(Math.max(0, nowMs - Date.parse(last_heartbeat_at)));
+    const silence = formatDuration(Math.max(0, nowMs - Date.parse(last_heartbeat_at)));
     if (!worker.connected) return warn(`No heartbeat for ${silence}`, `Worker ${name} disconnected during run ${run}.`);
     return (
       <p key={run} class="quiet">

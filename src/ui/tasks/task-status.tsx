@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
+import { formatDuration } from '../../lib/text/format-duration.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
-import { formatWaitDuration } from '../../tasks/runs/waits.ts';
 import { describeMissingUpstream } from '../../tasks/upstream/upstream.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
@@ -56,7 +56,7 @@ export function TaskStatus({ client, task, runs }: TaskStatusProps) {
           {oldest === undefined ? null : (
             <p>
               {queued.length === 1 ? 'A run' : `The oldest of ${pluralize(queued.length, 'run', 'runs')}`} has been
-              queued {formatWaitDuration(Math.max(0, nowMs - Date.parse(oldest.since)))}{' '}
+              queued {formatDuration(Math.max(0, nowMs - Date.parse(oldest.since)))}{' '}
               <WaitCause reason={oldest.reason} name={oldest.name} />.
             </p>
           )}

@@ -10,7 +10,6 @@ import {
   createNextAttemptFormatter,
   describeAttempt,
   describeLatestRun,
-  formatElapsed,
   formatExcerptTitle,
   getRetryAdvice,
   startDelayMs,
@@ -85,7 +84,6 @@ describe('attempt result labels', () => {
     assert.equal(startDelayMs('2027-01-01T00:00:00.000Z', [ATTEMPT]), 10);
     // A run with many attempts does not retain the first ones.
     assert.equal(startDelayMs('2027-01-01T00:00:00.000Z', [{ ...ATTEMPT, number: 2 }]), null);
-    assert.deepEqual([0, 999, 1_500, 61_000].map(formatElapsed), ['0 ms', '999 ms', '1.5 s', '1 min 1 s']);
   });
 });
 

@@ -1,5 +1,6 @@
 import { unreachable } from '../../../lib/base/invariant.ts';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { toSnakeCase } from '../../../lib/text/snake-case.ts';
 import { formatTimestamp } from '../../../lib/text/timestamp.ts';
 import type { ClusterId, Configuration, Entry, LogIndex, Member, Term } from '../../../raft/types.ts';
 import { toLimitJson } from '../../../tasks/cluster/named-limits.ts';
@@ -292,8 +293,6 @@ function operationDetails(operation: ClusterOperation): EventDetails {
   const details = Object.entries(rest).map(([name, value]) => [toSnakeCase(name), value] as const);
   return { operation: type, details: Object.fromEntries(details) };
 }
-
-const toSnakeCase = (name: string): string => name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 
 /** `joint` is true during joint consensus, while the voters of the old configuration still count (paper §6). */
 const membersDetails = ({ members, outgoing }: Configuration): EventDetails => ({

@@ -1,4 +1,5 @@
 import { ok } from '../../../lib/base/result.ts';
+import { MONTH_NAMES } from '../../format-values.ts';
 import { formatEpochDay } from '../calendar-content.ts';
 import { type CalendarResult, refuseCalendar, toEpochDay } from './calendar-error.ts';
 import { ENGLISH_WEEKDAY } from './date-words.ts';
@@ -7,7 +8,7 @@ import { checkRemainder, describeMidnightEnd } from './unread-days.ts';
 
 /** Rewrites dates such as `25.12.2027` and `Dec 25, 2027` as `2027-12-25`. */
 
-const MONTHS = 'january february march april may june july august september october november december'.split(' ');
+const MONTHS = MONTH_NAMES.map((name) => name.toLowerCase());
 const MONTH_NAME = `(?<month>${MONTHS.flatMap((name) => [name, name.slice(0, 3)]).join('|')}|sept)`;
 const DAY = String.raw`(?<day>\d\d?)(?!\d)(?:st|nd|rd|th)?`;
 const YEAR = String.raw`(?<year>(?:19|2\d)\d\d)`;
