@@ -81,7 +81,7 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
     const line = index + 1;
     const content = raw.trim();
     // Text that was pasted from a chat may be wrapped in Markdown code fences.
-    if (content === '' || content.startsWith('#') || /^```\w*$/.test(content) || isHeaderRow(content)) continue;
+    if (content === '' || content.startsWith('#') || /^```\w*$/.test(content)) continue;
     const parsed = parseLine(content, zone, line, hasUsers);
     switch (parsed.kind) {
       case 'zone':
@@ -243,8 +243,9 @@ function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean)
 }
 
 function readEntry(content: string): ParsedLine {
+  if (isSpreadsheetRow(content)) return rejectLine(SPREADSHEET_MESSAGE);
   // In some versions of cron, a dash before the first field turns off logging for the command.
-  const entry = (convertSpreadsheetRow(content) ?? content).replace(/^-(?=[^\s-])/, '');
+  const entry = content.replace(/^-(?=[^\s-])/, '');
   if (isAnacron(entry)) return rejectLine(ANACRON_MESSAGE);
   return entry.startsWith('@') ? readMacro(entry) : readFields(entry);
 }
@@ -354,31 +355,14 @@ export function splitLeadingWords(content: string, count: number): readonly [str
   return [words.split(/\s+/).join(' '), content.slice(words.length).trim()];
 }
 
-/**
- * Converts a row exported from a spreadsheet back into a crontab line, if it is unambiguous: the five fields and the
- * command in separate cells, the schedule and the command in two cells, or the entire line in one quoted cell.
- * Otherwise returns null.
- */
-function convertSpreadsheetRow(row: string): string | null {
-  // Tabs are also valid separators in a crontab. Only a command quoted by a spreadsheet distinguishes the two formats.
-  const isCrontab = beginsWithFields(row);
-  if (isCrontab && !(row.includes('\t"') && row.includes('""') && row.endsWith('"'))) return null;
-  for (const separator of isCrontab ? ['\t'] : [';', '\t', ',']) {
-    const cells = splitCsvRow(row, separator);
-    if (cells === null) continue;
-    const [schedule = '', ...rest] = cells;
-    if (cells.length === 1 && schedule !== row && beginsWithFields(schedule)) return schedule;
-    if (cells.length === 2 && (beginsWithFields(schedule) || /^@\w+$/.test(schedule))) return cells.join(' ');
-    if (cells.length === 6 && beginsWithFields(cells.slice(0, 5).join(' ')) && !/\s/.test(rest.slice(0, 4).join(''))) {
-      return cells.join(' ');
-    }
-  }
-  return null;
+/** Tabs also separate the fields of a crontab, so only the doubled quotation marks in its last cell identify such a row. */
+function isSpreadsheetRow(line: string): boolean {
+  if (beginsWithFields(line)) return line.includes('""') && /\t"(?:[^"]|"")*"$/.test(line);
+  const schedule = line.split(/\s+/, line.startsWith('@') ? 1 : SCHEDULE_FIELD_COUNT).join(' ');
+  return /^"|;\S|[*"],\D|,["*/]|^@\w+,/.test(schedule);
 }
-
-/** Whether a row is a spreadsheet header, such as `minute;hour;…;command`. */
-const isHeaderRow = (row: string): boolean =>
-  /^["']?(?:minute|min|schedule|cron)["']?\s*[;,\t]/i.test(row) && /command|cmd|job/i.test(row);
+const SPREADSHEET_MESSAGE =
+  'this is a row of a spreadsheet, not a crontab line: separate the fields and the command with spaces, and do not quote them';
 
 const FIELD =
   /^\+?(?:[0-9*?~#,/-]|H(?:\([0-9-]+\))?|L|W|SUN|MON|TUE|WED|THU|FRI|SAT|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)+$/i;
@@ -390,27 +374,4 @@ const isUnambiguousField = (word: string): boolean =>
 function beginsWithFields(line: string): boolean {
   const words = line.trim().split(/\s+/, 5);
   return words.length === 5 && words.every((word) => FIELD.test(word));
-}
-
-/**
- * Splits a row into cells (RFC 4180): a quoted cell may contain the separator, and two quotation marks stand for one.
- * Null if a quoted cell is not closed.
- */
-function splitCsvRow(row: string, separator: string): readonly string[] | null {
-  const cells: string[] = [];
-  let at = 0;
-  while (at <= row.length) {
-    if (row[at] !== '"') {
-      const end = row.indexOf(separator, at);
-      cells.push(row.slice(at, end < 0 ? undefined : end).trim());
-      at = end < 0 ? row.length + 1 : end + 1;
-      continue;
-    }
-    let end = row.indexOf('"', at + 1);
-    while (end >= 0 && row[end + 1] === '"') end = row.indexOf('"', end + 2);
-    if (end < 0 || (row[end + 1] !== undefined && row[end + 1] !== separator)) return null;
-    cells.push(row.slice(at + 1, end).replaceAll('""', '"'));
-    at = end + 2;
-  }
-  return cells;
 }

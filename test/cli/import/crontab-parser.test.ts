@@ -246,29 +246,21 @@ describe('parseCrontabFile', () => {
       assert.match(refused[0]?.reason ?? '', /^"root" is a user name, .* remove it/);
     }
   });
-  test('CSV rows exported from a spreadsheet are converted to crontab lines', () => {
-    const text =
-      'minute;hour;dom;month;dow;command\n0;3;*;*;*;/bin/x\n"0,30",9,*,*,1-5,"echo ""a,b"""\n0 4 * * *;/bin/y\n@daily,z\n"0 5 * * * w"';
-    const lines = ['0 3 * * * /bin/x', '0,30 9 * * 1-5 echo "a,b"', '0 4 * * * /bin/y', '@daily z', '0 5 * * * w'];
-    assert.deepEqual(
-      parseTasks(text).map(({ schedule, command }) => `${schedule} ${command}`),
-      lines,
-    );
-    assert.deepEqual(parseErrors(text), []);
-    // This is a crontab line, although it has commas like a CSV row.
-    assert.equal(parseTasks('1,2,3,4,5,6 * * * * a;b')[0]?.schedule, '1,2,3,4,5,6 * * * *');
-    assert.deepEqual(parseTasks('name;0 3 * * *;x'), []);
+  test('a row of a spreadsheet is rejected as such', () => {
+    const rows = ['minute;hour;dom;month;dow;command', '0;3;*;*;*;/bin/x', '0,3,*,*,*,x', '"0,30",9,*,*,1-5,"a b"'];
+    rows.push('0 4 * * *;/bin/y', '0 4 * * *,php y', '@daily,z', '"0 5 * * * w"', '0\t6\t*\t*\t1\t"echo ""a;b"""');
+    for (const row of rows) assert.match(parseErrors(row).join(), /^1: this is a row of a spreadsheet/, row);
   });
-  test('in a tab-separated row, spreadsheet quoting is removed but shell quoting is kept', () => {
-    const text = [
-      '0\t6\t*\t*\t1\t"echo ""a;b"""',
-      '0 7 * * *\t"echo ""c"""',
+  test('commas, semicolons, tabs and shell quoting do not make a crontab line a row of a spreadsheet', () => {
+    const lines = [
+      '1,2,3,4,5,6 * * * * a;b',
+      '@daily a;b',
       '0\t8\t*\t*\t*\t"/my prog" ""',
       '0\t9\t*\t*\t*\t"/my prog"',
-    ].join('\n');
+    ];
     assert.deepEqual(
-      parseTasks(text).map(({ command }) => command),
-      ['echo "a;b"', 'echo "c"', '"/my prog" ""', '"/my prog"'],
+      parseTasks(lines.join('\n')).map(({ command }) => command),
+      ['a;b', 'a;b', '"/my prog" ""', '"/my prog"'],
     );
   });
   test('CRON_TZ= applies to the following lines, until the next CRON_TZ=', () => {
