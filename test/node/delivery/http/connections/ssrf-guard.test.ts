@@ -99,6 +99,31 @@ test('the SSRF guard checks an IPv4 address that is embedded in an IPv6 address'
   assert.equal(denyReason('::ffff:8.8.8.8'), null);
 });
 
+test('only an IPv4-mapped address is the same as its IPv4 address: every other form must pass as both', () => {
+  const denied = 'denied by callback_deny';
+  const forms = ['::1.2.3.4', '::102:304', '::ffff:0:1.2.3.4', '64:ff9b::1.2.3.4', '64:ff9b:1::1.2.3.4'];
+  forms.push('64:ff9b:1:102:3:400::', '2002:102:304::', '2001:0:808:808::fefd:fcfb', '2001:db8::5efe:1.2.3.4');
+  for (const address of forms) {
+    assert.equal(denyReason(address), null, address);
+    assert.equal(denyReason(address, { deny: parseCidrList('1.2.3.4') }), denied, address);
+    assert.equal(
+      denyReason(address, { deny: parseCidrList('::/0'), allow: parseCidrList('1.2.3.4') }),
+      denied,
+      address,
+    );
+    assert.equal(denyReason('1.2.3.4', { deny: parseCidrList(address) }), null, address);
+    assert.equal(denyReason('1.2.3.4', { own: [{ host: address, port: 80 }] }), null, address);
+  }
+  assert.equal(denyReason('::ffff:1.2.3.4', { deny: parseCidrList('::/0') }), null);
+  assert.equal(denyReason('1.2.3.4', { deny: parseCidrList('::ffff:1.2.3.4') }), denied);
+  assert.equal(denyReason('127.0.0.1', { allow: parseCidrList('::127.0.0.1') }), 'loopback');
+});
+
+test('a dotted tail gives the last four bytes of an IPv6 address, and changes no other byte', () => {
+  assert.deepEqual(parseIpv6Bytes('::1.2.3.4'), [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3, 4]);
+  assert.deepEqual(parseIpv6Bytes('::ffff:1.2.3.4'), [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 1, 2, 3, 4]);
+});
+
 test('the SSRF guard applies the deny list before the allow list, and both before its defaults', () => {
   const deny = parseCidrList('10.0.0.0/8', '::1');
   const allow = parseCidrList('10.1.0.0/16', '169.254.169.254', 'fe80::/10');
