@@ -1,5 +1,4 @@
 import { ok, type Result, refused } from '../lib/base/result.ts';
-import { UNDECODABLE_MARKER } from '../lib/text/text-encoding.ts';
 import { stripCodeFences } from './apply/pasted-yaml.ts';
 import { getJsonField, getStringField } from './file-fields.ts';
 import { documentToValue, jsonToYaml, parseYamlText, type TextSyntaxError } from './yaml-parser.ts';
@@ -16,11 +15,6 @@ export interface KubernetesManifest {
  * expanded into its items.
  */
 export function parseKubernetesManifests(source: string): Result<readonly KubernetesManifest[], TextSyntaxError> {
-  const undecodedAt = source.indexOf(UNDECODABLE_MARKER);
-  if (undecodedAt >= 0) {
-    const line = source.slice(0, undecodedAt).split('\n').length;
-    return refused({ line, message: 'this is not UTF-8: save the file as UTF-8' });
-  }
   const unfenced = stripCodeFences(source);
   const yaml = /^\s*(?:\{|\/[/*])/.test(unfenced) ? jsonToYaml(unfenced) : ok(unfenced);
   if (!yaml.ok) return refused({ line: yaml.error.line, message: `this is not JSON: ${yaml.error.message}` });

@@ -3,7 +3,7 @@ import type { Logger } from 'pino';
 import type { Clock } from '../lib/base/clock.ts';
 import { ok, type Result, refused } from '../lib/base/result.ts';
 import type { PeeringSettings } from './config/configuration.ts';
-import { readSmallTextFile } from './config/read-text-file.ts';
+import { readAsciiParts } from './config/read-text-file.ts';
 import { SETTINGS } from './config/settings.ts';
 
 const SECRET_RELOAD_INTERVAL_MS = 1_000;
@@ -59,7 +59,7 @@ export function readRegularFile(path: string): Result<string, string> {
   try {
     // Opening a pipe a second time would block the node.
     if (statSync(path, { throwIfNoEntry: false })?.isFile() === false) return refused('is not a regular file');
-    const text = readSmallTextFile(path);
+    const text = readAsciiParts(path);
     return text === null ? refused('does not exist') : ok(text);
   } catch (error) {
     return refused(`cannot be read: ${error instanceof Error ? error.message : String(error)}`);

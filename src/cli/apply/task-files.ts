@@ -5,7 +5,7 @@ import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../api/http/namespaces
 import { isRecord } from '../../lib/base/is-record.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { normalizeToml, suggestTomlFix } from '../../lib/text/did-you-mean.ts';
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
+import { normalizeLineEndings } from '../../lib/text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { tokenize } from '../../schedule/cron/cron-expression.ts';
 import { parseTimestamp } from '../../schedule/instant.ts';
@@ -65,11 +65,6 @@ export function parseTaskFile(
 ): Result<TaskFile, readonly string[]> {
   const text = stripCodeFences(source);
   const name = file === '-' ? 'standard input' : escapeControlCharacters(file);
-  const undecoded = text.indexOf(UNDECODABLE_MARKER);
-  if (undecoded >= 0) {
-    const line = text.slice(0, undecoded).split('\n').length;
-    return refused([`${name}:${line}: this is not UTF-8: save the file as UTF-8`]);
-  }
   const parsed = PARSERS[detectFormat(file, text)](name, text);
   if (!parsed.ok) return refused([parsed.error]);
   const { namespace = null, set = null, defaults = {}, ...others } = parsed.value.top;

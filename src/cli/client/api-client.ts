@@ -54,7 +54,7 @@ interface ResponseHead {
 interface HttpRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
-  readonly body?: string;
+  readonly body?: string | Uint8Array;
   readonly headers?: Readonly<Record<string, string>>;
   /**
    * A field that every successful response to this request contains. It distinguishes an xcron node from another server

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { extractUrlHost } from '../../server/config/configuration-rules.ts';
-import { readSmallTextFile } from '../../server/config/read-text-file.ts';
+import { readAsciiParts } from '../../server/config/read-text-file.ts';
 import { SETTINGS } from '../../server/config/settings.ts';
 import type { KeyPair } from './init-certificates.ts';
 import { type Machine, quoteArgument } from './init-machines.ts';
@@ -39,7 +39,7 @@ export type ClusterChange = { readonly kind: 'create' } | ClusterUpdate;
 
 export function readOperatorFolder(path: string): OperatorFolder {
   const read = (file: string, isValid: (text: string) => unknown): string => {
-    const text = readSmallTextFile(join(path, file))?.trim();
+    const text = readAsciiParts(join(path, file))?.trim();
     if (text !== undefined && isValid(text)) return text;
     throw new Error(`${join(path, file)} is missing or damaged: --from needs the operator folder of the last init`);
   };
@@ -63,9 +63,9 @@ export function readOperatorFolder(path: string): OperatorFolder {
 }
 
 function readHosts(path: string): OperatorFolder['hosts'] {
-  const lines = [...(readSmallTextFile(join(path, HOSTS_FILE)) ?? '').matchAll(HOST_LINE)];
+  const lines = [...(readAsciiParts(join(path, HOSTS_FILE)) ?? '').matchAll(HOST_LINE)];
   if (lines.length > 0) return lines.map(([, name = '', host = '']) => ({ name, host }));
-  const urls = readSmallTextFile(join(path, 'env'))?.match(/tls:\/\/[^\s,'"]+/g) ?? [];
+  const urls = readAsciiParts(join(path, 'env'))?.match(/tls:\/\/[^\s,'"]+/g) ?? [];
   return urls.filter((url) => URL.canParse(url)).map((url) => ({ name: null, host: extractUrlHost(url) }));
 }
 

@@ -2,6 +2,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import type { CronOptions } from './cron-options.ts';
+import { SETTINGS_COMMENT } from './line-settings.ts';
 import { type CrontabFile, checkCrontabFile } from './load-crontab.ts';
 import { findPathThatOthersCanWrite } from './path-ownership.ts';
 
@@ -10,6 +11,10 @@ const FILE_NAME = /^[\w-]+$/;
 const STABLE_CHECKS = 2;
 /** One minute. `generate > crontab` leaves the file empty for as long as the generator needs for its first line. */
 const STABLE_CHECKS_IF_EMPTY = 12;
+
+/** Keeps the comments that hold settings. */
+const stripComments = (text: string): string =>
+  text.replace(/^[ \t]*(#.*)/gm, (line, comment: string) => (SETTINGS_COMMENT.test(comment) ? line : ''));
 
 interface SeenFile {
   readonly state: string;
@@ -111,7 +116,7 @@ export class CrontabFiles {
         return refuse(
           `is not ${isArgument ? 'reloaded without SIGHUP' : 'loaded'}: users other than root can write to ${writable}`,
         );
-      const text = readSmallTextFile(path) ?? '';
+      const text = readSmallTextFile(path, stripComments) ?? '';
       const seen = this.#seen.get(path);
       if (isAutomatic) {
         if (text === used || describeState(path) !== seen?.state) return true;

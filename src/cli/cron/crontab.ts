@@ -93,7 +93,7 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
       continue;
     }
     const isBlank = content === '' || content.startsWith('#');
-    const problem = isBlank ? null : content.includes('\0') ? 'the line has a null byte' : findLineProblem(content);
+    const problem = isBlank ? null : findLineProblem(content);
     if (problem === null && hasMisplacedSettings(content)) warn(MISPLACED_SETTINGS_MESSAGE);
     const assignment = problem === null ? parseAssignment(content) : null;
     // Otherwise the settings of a line that was commented out would apply to the next one.

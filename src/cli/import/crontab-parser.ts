@@ -1,4 +1,4 @@
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
+import { normalizeLineEndings } from '../../lib/text/text-encoding.ts';
 import { normalizeCron, tokenize } from '../../schedule/cron/cron-expression.ts';
 import { shortenNames } from '../../schedule/cron/cron-fields.ts';
 import type { SchedulerDialect } from '../../schedule/cron/dialect-differences.ts';
@@ -216,10 +216,9 @@ export function parseAssignment(content: string): { readonly name: string; reado
 
 /** Returns why a line cannot be read, whatever it says. */
 export function findLineProblem(content: string): string | null {
-  if (content.length > CRONTAB_LINE_CHARS_MAX)
-    return `the line has ${content.length} characters; at most ${CRONTAB_LINE_CHARS_MAX} are allowed`;
-  // A command with undecodable characters would differ from the one that the user wrote.
-  return content.includes(UNDECODABLE_MARKER) ? 'the line is not UTF-8: save the file as UTF-8' : null;
+  return content.length > CRONTAB_LINE_CHARS_MAX
+    ? `the line has ${content.length} characters; at most ${CRONTAB_LINE_CHARS_MAX} are allowed`
+    : null;
 }
 
 function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean): ParsedLine {

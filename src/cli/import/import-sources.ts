@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { normalizeLineEndings } from '../../lib/text/text-encoding.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { readTextFileWithLimit } from '../../server/config/read-text-file.ts';
+import { decodeFile, readFileWithLimit, readTextFileWithLimit } from '../../server/config/read-text-file.ts';
 import { formatNameList } from '../terminal.ts';
 import type { ImportFile } from './import-entry.ts';
 import { parseImportFile } from './import-file.ts';
@@ -29,6 +29,9 @@ interface SourceOptions {
 /** Far larger than an import of 100,000 lines needs. */
 const FILE_BYTES_MAX = 64 * 1_024 * 1_024;
 
+/** A comment line begins with a number sign in every format, and in a systemd unit also with a semicolon. */
+const stripComments = (text: string): string => text.replace(/^[ \t]*[#;].*/gm, '');
+
 /**
  * Reads and parses all files before anything is created. A systemd service is not a source of its own: it supplies
  * settings to the timers. The error has one message for each file that cannot be imported.
@@ -40,7 +43,7 @@ export async function readImportSources(
   const errors: string[] = [];
   const texts = new Map<string, string>();
   for (const file of new Set(files)) {
-    const text = await readTextFileWithLimit(file, FILE_BYTES_MAX);
+    const text = await readTextFileWithLimit(file, FILE_BYTES_MAX, stripComments);
     if (text.ok) texts.set(file, text.value);
     else errors.push(text.error);
   }
@@ -56,7 +59,8 @@ export async function readImportSources(
   for (const [file, text] of texts) {
     const [label, path] = file === '-' ? ['standard input', ''] : [escapeControlCharacters(file), resolve(file)];
     let parsed = parseImportFile(text, { path, users, units });
-    const adjacent = parsed.ok && path !== '' ? await readUnits(dirname(path), parsed.value.missingServices ?? []) : [];
+    const names = parsed.ok && path !== '' ? (parsed.value.missingServices ?? []) : [];
+    const adjacent = await readUnits(dirname(path), names, errors);
     if (adjacent.length > 0) parsed = parseImportFile(text, { path, users, units: [...units, ...adjacent] });
     if (!parsed.ok) {
       errors.push(`${label}: ${parsed.error}`);
@@ -81,16 +85,23 @@ const hasTimer = (text: string): boolean => /^[ \t]*\[Timer\]/m.test(text);
 const parseUnitFile = (text: string, path: string): readonly SystemdUnit[] =>
   parseSystemdUnits(normalizeLineEndings(text).split('\n'), path);
 
-/** Reads those of the named units that are in a directory. */
-async function readUnits(directory: string, names: readonly string[]): Promise<readonly SystemdUnit[]> {
+/** Reads those of the named units that are in a directory. Adds to `errors` if one cannot be decoded. */
+async function readUnits(
+  directory: string,
+  names: readonly string[],
+  errors: string[],
+): Promise<readonly SystemdUnit[]> {
   const units: SystemdUnit[] = [];
   const files = names.length === 0 ? [] : await readdir(directory).catch((): string[] => []);
   // Lower case sorts last, so the exact name wins over other spellings of its extension.
   const fileByUnit = new Map(files.sort().map((file) => [toUnitName(file), file]));
   for (const name of names.flatMap(listUnitFileNames)) {
     const path = join(directory, fileByUnit.get(name) ?? name);
-    const text = await readTextFileWithLimit(path, FILE_BYTES_MAX);
+    const bytes = await readFileWithLimit(path, FILE_BYTES_MAX);
+    if (!bytes.ok) continue;
+    const text = decodeFile(path, bytes.value, stripComments);
     if (text.ok) units.push(...parseUnitFile(text.value, path));
+    else errors.push(text.error);
   }
   return units;
 }

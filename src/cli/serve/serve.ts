@@ -3,7 +3,7 @@ import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
 import { formatConfiguration, loadPeeringSettings, type NodeFlags } from '../../server/config/configuration.ts';
 import { checkNewNode } from '../../server/config/new-node-checks.ts';
-import { readSmallTextFile } from '../../server/config/read-text-file.ts';
+import { readAsciiParts } from '../../server/config/read-text-file.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type Configuration, loadConfigurationOrReport } from './print-problems.ts';
 import type { NodeCompanion } from './run-node.ts';
@@ -44,7 +44,7 @@ export async function startCheckedNode(
   context: CommandContext,
   companion?: NodeCompanion,
 ): Promise<ExitCode> {
-  const peering = loadPeeringSettings(configuration, readSmallTextFile);
+  const peering = loadPeeringSettings(configuration, readAsciiParts);
   if (!peering.ok) {
     for (const problem of peering.error) context.terminal.err(`xcron: ${problem}`);
     return EXIT_CODES.usage;

@@ -104,6 +104,9 @@ export function normalizeToml(text: string): string {
   });
 }
 
+/** Removes the comments of TOML. A number sign inside a string begins none. */
+export const stripTomlComments = (text: string): string => text.replace(/("(?:[^"\\\n]|\\.)*"|'[^'\n]*')|#.*/g, '$1');
+
 /**
  * Returns a hint about the likely mistake in an invalid TOML line, or an empty string. The hint never quotes the line,
  * which may contain a secret (invariant I11).

@@ -3,7 +3,6 @@ import { dirname, resolve } from 'node:path';
 import { parse, TomlDate, TomlError } from 'smol-toml';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { formatNameSuggestion, normalizeToml, suggestTomlFix } from '../../lib/text/did-you-mean.ts';
-import { UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import {
   findRenameError,
@@ -120,7 +119,6 @@ function toSettingText(value: unknown, name: SettingName, previous: RawSetting |
     ? Array.isArray(fallback) && value.every((item) => typeof item === 'string' && !item.includes(','))
     : typeof value === 'string' || (typeof value !== 'object' && typeof value === typeof fallback);
   if (!isRightType) return refused(`is ${describeType(value)}; allowed: ${allowed}`);
-  if (String(value).includes(UNDECODABLE_MARKER)) return refused('is not UTF-8: save the file as UTF-8');
   return previous === undefined ? ok(String(value)) : refused(`is already set at ${previous.from}; set it only once`);
 }
 

@@ -2,7 +2,6 @@ import { parse } from 'smol-toml';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../../api/http/namespaces.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { formatNameSuggestion, normalizeToml } from '../../lib/text/did-you-mean.ts';
-import { UNDECODABLE_MARKER } from '../../lib/text/text-encoding.ts';
 import { parseCallbackUrl } from '../../node/delivery/http/callback-url.ts';
 import type { CredentialScope, OAuthClient } from '../../node/delivery/http/credentials/callback-credentials.ts';
 import { SECRET_NAME_REGEX } from '../../node/delivery/validate-callback.ts';
@@ -133,7 +132,5 @@ function parseOAuthClient(scope: CredentialScope, table: Table): Result<Credenti
     if (typeof value !== 'string') return refused('the values of params must be strings, such as scope = "read write"');
     params[key] = value;
   }
-  if ([tokenUrl, clientId, ...Object.values(params)].some((text) => text.includes(UNDECODABLE_MARKER)))
-    return refused('a value is not UTF-8: save the file as UTF-8');
   return ok({ kind: 'oauth2', ...scope, tokenUrl, clientId, secretFile, clientAuth, params });
 }

@@ -4,6 +4,7 @@ import { basename, dirname, resolve, sep } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { type Certificate, parseCertificates, readCertificate } from '../../api/http/connections/certificates.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { stripTomlComments } from '../../lib/text/did-you-mean.ts';
 import { createTrustedTlsContext } from '../../node/delivery/http/connections/ca-certificates.ts';
 import type {
   CallbackCredentials,
@@ -18,7 +19,7 @@ import {
 } from '../../node/delivery/http/credentials/secret-text.ts';
 import { toSecretEnvVarName } from '../../node/delivery/validate-callback.ts';
 import { CERTIFICATE_WARNING_MS } from '../../node/leader/alerts/problem-checks.ts';
-import { readSmallTextFile, SMALL_FILE_BYTES_MAX } from '../config/read-text-file.ts';
+import { readAsciiParts, readSmallTextFile, SMALL_FILE_BYTES_MAX } from '../config/read-text-file.ts';
 import { type CredentialEntry, parseCredentialsFile } from './credentials-file.ts';
 import { listSecretFiles } from './secret-files.ts';
 
@@ -56,7 +57,9 @@ export async function loadCredentials(
     return problem === null ? ok(file) : refused(`${label} ${problem}`);
   };
   const found = resolveFile(path, path);
-  const entries = found.ok ? parseCredentialsFile(path, readSmallTextFile(path) ?? '', source.smtpOauth) : found;
+  const entries = found.ok
+    ? parseCredentialsFile(path, readSmallTextFile(path, stripTomlComments) ?? '', source.smtpOauth)
+    : found;
   if (!entries.ok) return entries;
 
   const oauth2 = new Map<string, OAuthClient>();
@@ -116,7 +119,7 @@ function readOAuthClient(
 ): Result<OAuthClient, string> {
   const file = resolveFile('client_secret_file', secretFile);
   if (!file.ok) return file;
-  const [clientSecret, ...others] = splitSecretLines(readSmallTextFile(file.value) ?? '');
+  const [clientSecret, ...others] = splitSecretLines(readAsciiParts(file.value) ?? '');
   if (clientSecret === undefined || others.length > 0 || isQuoted(clientSecret))
     return refused('client_secret_file must hold the secret on one line, without quotation marks');
   const invalid = describeInvalidCharacter(clientSecret);

@@ -31,6 +31,7 @@ const cases: readonly Case[] = [
   ['100,000 closed brackets', nested(100_000), 'json_too_deep'],
   ['JSON nested one level too deep', nested(JSON_NESTING_MAX - 1), 'json_too_deep'],
   ['bytes that are not UTF-8', Buffer.from([0x7b, 0xff, 0x7d]), 'json_not_utf8'],
+  ['UTF-16 without a byte-order mark', Buffer.from('{}', 'utf16le'), 'json_not_utf8'],
   ['an older code page', Buffer.from('{"name":"caf\xe9"}', 'latin1'), 'json_not_utf8'],
   ['an overlong encoding', Buffer.from([0x22, 0xc0, 0x80, 0x22]), 'json_not_utf8'],
   ['a surrogate in UTF-8', Buffer.from([0x22, 0xed, 0xa0, 0x80, 0x22]), 'json_not_utf8'],
@@ -287,7 +288,7 @@ test('the JSON parser accepts a byte-order mark, UTF-16, and any charset for an 
   const { inject } = createTestServer();
   const text = JSON.stringify({ ...TASK, name: 'Bürgeramt' });
   const swapped = Buffer.from(`\ufeff${text}`, 'utf16le').swap16();
-  const files = [`\ufeff${text}`, Buffer.from(`\ufeff${text}`, 'utf16le'), Buffer.from(text, 'utf16le'), swapped];
+  const files = [`\ufeff${text}`, Buffer.from(`\ufeff${text}`, 'utf16le'), swapped];
   for (const file of files) {
     const response = await inject('POST', '/v1/tasks', { text: file });
     assert.deepEqual([response.status, jsonBodyOf(response).name], [201, 'Bürgeramt'], response.text);

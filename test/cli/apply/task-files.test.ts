@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { parseTaskFile } from '../../../src/cli/apply/task-files.ts';
-import { UNDECODABLE_MARKER } from '../../../src/lib/text/text-encoding.ts';
 
 function parseTasks(file: string, text: string, set: string | null = null) {
   const read = parseTaskFile(file, text, set);
@@ -188,7 +187,6 @@ describe('parseTaskFile reports each error with its line number', () => {
     ['- key: a\n\tschedule: "@daily"\n', /^a\.yaml:2: the line begins with a tab/],
     ['task: []\ntasks: []\n', /"task" is not a known top-level field; allowed: namespace, set, defaults, tasks/],
     ['tasks: 5\n', /^a\.yaml:1: "tasks" must be a list/],
-    [`- key: a\n  name: caf${UNDECODABLE_MARKER}\n`, /^a\.yaml:2: this is not UTF-8/],
     ['- key:a\n  schedule: "@daily"\n', /^a\.yaml:1: .* no space after the colon/],
     ['- &a [x, x, x]\n- *b\n', /^a\.yaml: .*b$/],
   ];

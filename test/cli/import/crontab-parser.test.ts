@@ -5,7 +5,6 @@ import fc from 'fast-check';
 import { CRONTAB_LINE_CHARS_MAX, parseCrontabFile } from '../../../src/cli/import/crontab-parser.ts';
 import { parseImportFile } from '../../../src/cli/import/import-file.ts';
 import { buildImportLines, type ImportTaskSettings } from '../../../src/cli/import/import-requests.ts';
-import { UNDECODABLE_MARKER } from '../../../src/lib/text/text-encoding.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 
 const parseTasks = (text: string) => parseCrontabFile(text).tasks;
@@ -297,7 +296,6 @@ describe('parseCrontabFile', () => {
     ['* * * * *', /^1: there is no command after the fields/],
     ['@daily', /^1: there is no command after @daily/],
     [`* * * * * ${'x'.repeat(CRONTAB_LINE_CHARS_MAX)}`, /^1: the line has \d+ characters; at most 8192/],
-    [`* * * * * caf${UNDECODABLE_MARKER}`, /^1: the line is not UTF-8/],
   ];
   for (const [text, message] of invalidCases) {
     test(`the crontab parser rejects ${JSON.stringify(text.slice(0, 40))}`, () => {

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { UNDECODABLE_MARKER } from '../../../src/lib/text/text-encoding.ts';
 import { loadConfiguration } from '../../../src/server/config/configuration.ts';
 import { formatPeerMigrationConfig } from '../../../src/server/config/configuration-file.ts';
 
@@ -63,10 +62,6 @@ describe('hand-written and pasted configuration', () => {
     assert.deepEqual([values('log_level = "INFO"').logLevel, values('join = "False"').join], ['info', false]);
   });
   const invalidCases: readonly (readonly [string, RegExp])[] = [
-    [
-      `data_dir = "/srv/donn${UNDECODABLE_MARKER}es"`,
-      /^\.\/xcron\.toml:1: data_dir is not UTF-8: save the file as UTF-8$/,
-    ],
     ['data_dir = "C:\\temp"', /^data_dir = "C:\\temp" .*control characters .*single quotation marks/],
     ['data_dir = "C:\\data"', /^\.\/xcron\.toml:1:\d+: .*single quotation marks: 'C:\\data'$/],
     ['node_id = n1', /^\.\/xcron\.toml:1:\d+: .*; put strings in quotation marks$/],

@@ -98,8 +98,10 @@ test('a value in another encoding than UTF-8 is rejected', async (t) => {
   const { pathOf, open } = createCredentialFiles(t, '');
   for (const toml of [OAUTH.replace('xcron', 'büro'), `${OAUTH}params = { scope = "büro" }`]) {
     writeFileSync(pathOf('toml'), toml, 'latin1');
-    assert.match(JSON.stringify(await open()), /a value is not UTF-8/);
+    assert.match(JSON.stringify(await open()), /line \d is not UTF-8/);
   }
+  writeFileSync(pathOf('toml'), '# Büro\n', 'latin1');
+  assert.ok((await open()).ok, 'a comment does not matter');
 });
 
 test('the credentials file itself must exist, outside the secrets directory', async (t) => {

@@ -1,8 +1,7 @@
-import { isUtf8 } from 'node:buffer';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { findExcessiveNesting } from '../../../lib/text/json-span.ts';
 import { describeJsonError, formatLineAndColumn } from '../../../lib/text/json-syntax-error.ts';
-import { decodeText, detectEncoding, UNDECODABLE_MARKER } from '../../../lib/text/text-encoding.ts';
+import { decodeText, findUndecodable } from '../../../lib/text/text-encoding.ts';
 import { JSON_MEMBERS_MAX, JSON_NESTING_MAX } from '../limits.ts';
 import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
 import { escapeJsonPointer } from './schema-validation.ts';
@@ -17,15 +16,14 @@ export interface JsonBody {
   readonly unknownCallbackFields?: readonly string[];
 }
 
-const BYTE_ORDER_MARK = 0xfeff;
 /** The gzip magic number (RFC 1952 §2.3.1). */
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 const GZIP_MESSAGE = 'the body is compressed with gzip: send it uncompressed';
 
 /**
  * Parses a JSON request body. Input that cannot be decoded losslessly is rejected, because the callback body must be
- * sent exactly as the client wrote it. A byte-order mark and UTF-16, which Windows tools write, are accepted: both are
- * easy to detect and lossless. With `isBulk`, the handler checks the member count itself.
+ * sent exactly as the client wrote it. UTF-8 and UTF-16 with a byte-order mark, which Windows tools write, are
+ * accepted. With `isBulk`, the handler checks the member count itself.
  */
 export function parseJsonBody(
   bytes: Buffer,
@@ -33,13 +31,12 @@ export function parseJsonBody(
   membersMax = JSON_MEMBERS_MAX,
 ): Result<JsonBody, ApiError> {
   if (bytes.length === 0) return refused(apiError('body_missing', 'Send a JSON object as the body.'));
-  const isValidUtf8 = detectEncoding(bytes) === 'utf-8' && isUtf8(bytes);
-  const decoded = isValidUtf8 ? bytes.toString('utf8') : decodeText(bytes);
-  if (!isValidUtf8 && decoded.includes(UNDECODABLE_MARKER)) {
+  const text = decodeText(bytes);
+  const undecodableAt = findUndecodable(text, bytes);
+  if (undecodableAt !== null) {
     const isGzip = bytes.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC);
-    return refused(apiError('json_not_utf8', isGzip ? GZIP_MESSAGE : describeInvalidUtf8(decoded)));
+    return refused(apiError('json_not_utf8', isGzip ? GZIP_MESSAGE : describeInvalidUtf8(text, undecodableAt)));
   }
-  const text = decoded.charCodeAt(0) === BYTE_ORDER_MARK ? decoded.slice(1) : decoded;
   const deepAt = findExcessiveNesting(text, JSON_NESTING_MAX);
   if (deepAt !== null) {
     const detail = `at position ${deepAt} the nesting exceeds the allowed ${JSON_NESTING_MAX} levels`;
@@ -59,8 +56,8 @@ export function parseJsonBody(
   return ok({ text, value });
 }
 
-function describeInvalidUtf8(text: string): string {
-  const location = formatLineAndColumn(text, text.indexOf(UNDECODABLE_MARKER));
+function describeInvalidUtf8(text: string, at: number): string {
+  const location = formatLineAndColumn(text, at);
   return `the body contains bytes that are not UTF-8, the first one at ${location}: save or send it as UTF-8`;
 }
 

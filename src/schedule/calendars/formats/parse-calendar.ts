@@ -1,6 +1,6 @@
 import { ok } from '../../../lib/base/result.ts';
 import { DAY_MS } from '../../../lib/base/time-units.ts';
-import { decodeText, detectEncoding, normalizeLineEndings } from '../../../lib/text/text-encoding.ts';
+import { decodeText, findUndecodable, normalizeLineEndings } from '../../../lib/text/text-encoding.ts';
 import type { DaySpan } from '../../types.ts';
 import { CALENDAR_SPANS_MAX, formatEpochDay } from '../calendar-content.ts';
 import type { CalendarEntry, ParsedEntries } from './calendar-entry.ts';
@@ -30,13 +30,13 @@ export function parseCalendar(
 ): CalendarResult<SelectedCalendar> {
   if (bytes.length > BYTES_MAX)
     return refuseCalendar('the calendar is larger than 1 MiB: remove the days that are in the past');
-  const unicode = decodeText(joinSplitCharacters(bytes));
-  const text = normalizeLineEndings(
-    unicode.isWellFormed() || encoding === 'utf-8' ? unicode : decodeText(bytes, encoding),
-  );
+  const joined = joinSplitCharacters(bytes);
+  const unicode = decodeText(joined);
+  // `encoding` is for a file that is not Unicode: some HTTP libraries declare Latin-1 for every body.
+  const text = normalizeLineEndings(findUndecodable(unicode, joined) === null ? unicode : decodeText(bytes, encoding));
   const result = parseText(text, nowMs, filters, keepsPast);
   // A client that decoded the file itself has already replaced the invalid bytes with U+FFFD.
-  const garbledAt = text.toWellFormed().indexOf('\uFFFD');
+  const garbledAt = text.indexOf('\uFFFD');
   if (garbledAt < 0 || text.includes('\0')) return result;
   const line = text.slice(0, garbledAt).split('\n').length;
   const warning = `line ${line} is not UTF-8, so names are garbled and a marked workday can become a day off: save the file as UTF-8, or set its encoding (such as gbk, windows-1251 or shift_jis) with --encoding or the charset of Content-Type`;
@@ -81,7 +81,8 @@ function parseText(
 
 /** RFC 5545 folds lines by bytes, so a fold can split a UTF-8 character. This moves the fold after the character. */
 function joinSplitCharacters(bytes: Uint8Array): Uint8Array {
-  if (detectEncoding(bytes) !== 'utf-8') return bytes;
+  // UTF-16 has zero bytes, and could match by chance.
+  if (bytes.includes(0)) return bytes;
   const raw = Buffer.from(bytes).toString('latin1');
   return Buffer.from(raw.replace(/(?<=[\x80-\xff])(\r?\n[ \t])([\x80-\xbf]{1,3})/g, '$2$1'), 'latin1');
 }
@@ -109,7 +110,7 @@ function parseEntries(text: string, window: DaySpan, today: number): CalendarRes
   if (text.trim() === '') return refuseCalendar('the calendar is empty: send at least one day, such as 2027-12-24');
   if (text.includes('\0'))
     return refuseCalendar(
-      'this is not a text file: unpack an archive, save a spreadsheet as CSV, or save text as UTF-8',
+      'this is not a text file, or not UTF-8: unpack an archive, save a spreadsheet as CSV, save text as UTF-8, or set its encoding (such as utf-16le) with --encoding or the charset of Content-Type',
     );
   if (/^\s*</.test(text))
     return refuseCalendar('this is a web page, not a calendar: download the file that it links to');

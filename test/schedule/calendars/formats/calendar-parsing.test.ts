@@ -44,9 +44,11 @@ describe('parsing calendars in JSON and list format', () => {
   for (const [name, text] of Object.entries(VALID_CALENDARS))
     test(name, async () => assert.deepEqual(await read(text), BOTH));
 
-  test('the calendar parser reads UTF-16 with and without a byte-order mark', async () => {
+  test('the calendar parser reads UTF-16 with a byte-order mark, or if that encoding is given', async () => {
     const text = '2027-01-01 Año Nuevo\n2027-12-24/2027-12-31';
-    assert.deepEqual(await read(Buffer.from(text, 'utf16le')), BOTH);
+    const unmarked = Buffer.from(text, 'utf16le');
+    assert.match(JSON.stringify(parseCalendar(unmarked, 0)), /not UTF-8.*--encoding/);
+    assert.ok(parseCalendar(unmarked, 0, undefined, false, 'utf-16le').ok);
     assert.deepEqual(await read(Buffer.from(`\ufeff${text}`, 'utf16le').swap16()), BOTH);
   });
 

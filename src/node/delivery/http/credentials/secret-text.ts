@@ -1,4 +1,4 @@
-import { normalizeLineEndings, UNDECODABLE_MARKER } from '../../../../lib/text/text-encoding.ts';
+import { normalizeLineEndings } from '../../../../lib/text/text-encoding.ts';
 
 /** Normalizes the text of a secret, tolerating the artifacts of editors and of copy and paste. */
 const PADDING = '[\\s\\p{Cc}\\p{Cf}]';
@@ -32,8 +32,7 @@ export const isQuoted = (line: string): boolean => /^(["'`]).*\1$/.test(line);
 export function describeInvalidCharacter(line: string): string | null {
   const [found] = /[^\t -~]/u.exec(line) ?? [];
   if (found === undefined) return null;
-  if (found === '\uFFFD' || found === UNDECODABLE_MARKER.charAt(0))
-    return 'characters that cannot be decoded: save it as UTF-8';
+  if (found === '\uFFFD' || found === '\0') return 'characters that are not UTF-8: save it as UTF-8';
   const code = `U+${(found.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}`;
   if (/[\s\p{Cc}\p{Cf}]/u.test(found)) return `an invisible character inside (${code}): remove it`;
   if (/\p{Quotation_Mark}/u.test(found))

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { TextDecoder } from 'node:util';
+import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding.js';
 import { findEncoding } from '../../../../lib/text/text-encoding.ts';
 import { isHtml } from './html-text.ts';
 
@@ -8,8 +8,6 @@ const CHARSET_PARAMETER = /;\s*charset\s*=\s*["']?([\w.:-]+)/i;
 export const PRESCAN_BYTES = 1_024;
 const META_CHARSET = /<meta\s[^>]*?charset\s*=\s*["']?([\w.:-]+)/i;
 const JSON_TYPE = /^[^;]*[/+]json\b/i;
-const BYTE_ORDER_MARKS = Object.entries({ 'utf-8': 'efbbbf', 'utf-16le': 'fffe', 'utf-16be': 'feff' });
-const MARK_BYTES_MAX = 3;
 const ASCII_RUN_CHARS = 8;
 const ASCII_RUN = new RegExp(`[ -~]{${ASCII_RUN_CHARS}}`);
 
@@ -31,19 +29,17 @@ function findMetaCharset(bytes: Buffer): string {
  * default charset and send UTF-8. Only the whole body can show that, so each chunk is decoded in both ways.
  */
 export class CharsetDecoder {
-  readonly #declared: TextDecoder;
+  readonly #declared: InstanceType<typeof TextDecoder>;
   readonly #utf8Evidence: RegExp;
   /** Null once the body cannot be UTF-8. */
-  #utf8: TextDecoder | null = new TextDecoder('utf-8', { fatal: true });
+  #utf8: InstanceType<typeof TextDecoder> | null = new TextDecoder('utf-8', { fatal: true });
   #utf8Tail = '';
   #hasUtf8Evidence = false;
   #hasReplacement = false;
 
   /** `start` has at least `PRESCAN_BYTES`, unless the body is shorter. JSON should be UTF-8 (RFC 8259 §8.1). */
   constructor(contentType: string, start: Buffer, isJson = JSON_TYPE.test(contentType)) {
-    const hex = start.toString('hex', 0, MARK_BYTES_MAX);
-    const label =
-      BYTE_ORDER_MARKS.find(([, mark]) => hex.startsWith(mark))?.[0] ?? CHARSET_PARAMETER.exec(contentType)?.[1];
+    const label = getBOMEncoding(start) ?? CHARSET_PARAMETER.exec(contentType)?.[1];
     const charset = label === undefined ? undefined : findEncoding(label);
     this.#declared = new TextDecoder(charset ?? (isHtml(contentType) ? findMetaCharset(start) : 'utf-8'));
     this.#utf8Evidence = getUtf8Evidence(this.charset, isJson || charset === undefined);
@@ -64,8 +60,7 @@ export class CharsetDecoder {
 
   /** A partial character waits for the next chunk. In the last one, it becomes U+FFFD like any invalid byte. */
   decode(bytes: Buffer, isLast: boolean): { readonly declared: string; readonly utf8: string } {
-    // Without `stream`, some Node versions decode Windows-1252 as Latin-1 (nodejs/node#60888).
-    const declared = this.#declared.decode(bytes, { stream: true }) + (isLast ? this.#declared.decode() : '');
+    const declared = this.#declared.decode(bytes, { stream: !isLast });
     this.#hasReplacement ||= declared.includes('\ufffd');
     return { declared, utf8: this.#decodeUtf8(bytes, isLast) };
   }

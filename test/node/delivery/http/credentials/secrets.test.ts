@@ -126,7 +126,6 @@ describe('reading secrets', () => {
     const wide = (text: string): Buffer => Buffer.from(text, 'utf16le');
     const saved = {
       powershell: wide('\uFEFFsesame\r\n'),
-      'without-mark': wide('sesame\r\n'),
       'big-endian': wide('\uFEFFsesame\n').swap16(),
       notepad: '\uFEFFsesame\r\n',
       'old-mac': 'sesame\r',
@@ -141,6 +140,8 @@ describe('reading secrets', () => {
       write(name, text);
       assert.deepEqual(secrets.read(name), { ok: true, value: ['sesame'] }, name);
     }
+    write('without-mark', wide('sesame\r\n'));
+    assert.match(errorOf(secrets, 'without-mark'), /not UTF-8/);
     write('rotated', wide('\uFEFFnew\r\nold\r\n'));
     assert.deepEqual(secrets.read('rotated'), { ok: true, value: ['new', 'old'] });
     assert.deepEqual(warnings, []);
@@ -157,7 +158,7 @@ describe('reading secrets', () => {
       ['half-marked', '\u201csesame', /typographic quotation mark inside \(U\+201C\)/],
       ['dash', 'ses\u2013ame', /typographic dash inside \(U\+2013\)/],
       ['umlaut', 'ses\u00e4me', /a non-ASCII character/],
-      ['old-page', Buffer.from('ses\u00e4me', 'latin1'), /cannot be decoded: save it as UTF-8/],
+      ['old-page', Buffer.from('ses\u00e4me', 'latin1'), /are not UTF-8: save it as UTF-8/],
     ] as const) {
       write(name, text);
       assert.match(errorOf(secrets, name), cause);
