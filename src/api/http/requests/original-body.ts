@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { isRecord } from '../../../lib/base/is-record.ts';
 import { ok, type Result } from '../../../lib/base/result.ts';
 import { extractRawJson } from '../../../lib/text/json-span.ts';
@@ -18,7 +19,11 @@ const CALLBACK_FIELD_NAMES = ['url', 'body'] as const;
 
 export function parseOriginalApiBody(bytes: Buffer): Result<JsonBody, ApiError> {
   const parsed = parseJsonBody(bytes);
-  if (!parsed.ok && parsed.error.code !== 'json_malformed') return parsed;
+  if (!parsed.ok) {
+    const { code } = parsed.error;
+    // The trailing text may be the NUL that ends a C string.
+    if (code !== 'json_malformed' && !(code === 'json_not_utf8' && isUtf8(bytes))) return parsed;
+  }
   const body = parsed.ok ? parsed : parseIgnoringTrailingText(bytes);
   if (!body.ok) return parsed;
   const { text, value } = body.value;

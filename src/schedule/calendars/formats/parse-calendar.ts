@@ -110,7 +110,7 @@ function parseEntries(text: string, window: DaySpan, today: number): CalendarRes
   if (text.trim() === '') return refuseCalendar('the calendar is empty: send at least one day, such as 2027-12-24');
   if (text.includes('\0'))
     return refuseCalendar(
-      'this is not a text file, or not UTF-8: unpack an archive, save a spreadsheet as CSV, save text as UTF-8, or set its encoding (such as utf-16le) with --encoding or the charset of Content-Type',
+      'this is not a text file: unpack an archive, or save a spreadsheet as CSV. If it is text, it is not UTF-8: save it as UTF-8, or set its encoding (such as utf-16le) with --encoding or the charset of Content-Type',
     );
   if (/^\s*</.test(text))
     return refuseCalendar('this is a web page, not a calendar: download the file that it links to');
