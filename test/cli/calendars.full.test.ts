@@ -65,6 +65,15 @@ test('a calendar in a code page causes a warning, unless its encoding is set', a
   assert.equal((await set('--encoding', 'unknown')).code, 2);
 });
 
+test('calendar set reads an iCalendar file that folds a line inside a character', async (t) => {
+  const { url } = await startInMemoryNode(t);
+  const file = join(createTemporaryDirectory(t), 'days.ics');
+  const event = 'BEGIN:VEVENT\r\nDTSTART;VALUE=DATE:20270815\r\nSUMMARY:Mari\xc3\r\n \xa4\r\nEND:VEVENT';
+  writeFileSync(file, `BEGIN:VCALENDAR\r\n${event}\r\nEND:VCALENDAR\r\n`, 'latin1');
+  const { out } = await runCliInProcess(['calendar', 'set', 'a', file, '--dry-run', '--server', url]);
+  assert.match(out, /Mariä: 2027-08-15/);
+});
+
 test('calendar set and apply warn once about text that could mean further days, even if nothing is written', async (t) => {
   const { url } = await startInMemoryNode(t);
   const file = join(createTemporaryDirectory(t), 'days.json');

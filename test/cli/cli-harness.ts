@@ -146,6 +146,7 @@ export interface RecordedRequest {
   readonly url: string;
   readonly headers: IncomingMessage['headers'];
   readonly body: string;
+  readonly bytes: Buffer;
 }
 
 export interface FakeResponse {
@@ -163,9 +164,9 @@ export async function startFakeNode(
 ) {
   const requests: RecordedRequest[] = [];
   const handleRequest: RequestListener = async (request, response) => {
-    let body = '';
-    for await (const chunk of request.setEncoding('utf8')) body += chunk;
-    const recorded = { method: request.method ?? '', url: request.url ?? '', headers: request.headers, body };
+    const bytes = Buffer.concat(await request.toArray());
+    const body = bytes.toString();
+    const recorded = { method: request.method ?? '', url: request.url ?? '', headers: request.headers, body, bytes };
     requests.push(recorded);
     const fakeResponse = await respond(recorded);
     if (fakeResponse === null) request.socket.destroy();
