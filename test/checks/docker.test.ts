@@ -21,6 +21,9 @@ const TASK = { schedule: YEARLY_TASK.schedule, callback: { url: 'http://app:9000
 const BLOCKS = extractCodeBlocks(readProjectFile('docs/docker.md')).map(({ source }) => source);
 const [START, CALLBACK, BACK_UP, MOVE_AWAY, RESTORE_NEWEST, RESTORE_FILE, UPGRADE, ...OTHERS] = BLOCKS;
 const [START_CLUSTER, BACK_UP_CLUSTER, UPGRADE_CLUSTER, MOVE_CLUSTER_AWAY, RESTORE_CLUSTER, RUN, ...UNTESTED] = OTHERS;
+const [STOP_AND_UPGRADE_CLUSTER] = extractCodeBlocks(readProjectFile('docs/upgrades.md'))
+  .map(({ source }) => source)
+  .filter((source) => source.startsWith('docker compose'));
 
 test('every block of docs/docker.md has a test', () => {
   assert.match(RUN, /^docker build/);
@@ -112,7 +115,7 @@ describe('docs/docker.md', { skip: !hasDocker && 'there is no Docker engine' }, 
     });
   });
 
-  test('a cluster survives a crash, an upgrade and a restore', async (t) => {
+  test('a cluster survives a crash, both kinds of upgrade and a restore', async (t) => {
     const { run, untilPrinted, crash, connectTo } = openCompose('ops/compose');
     const untilThreeVoters = () =>
       untilPrinted('docker compose exec n1 xcron cluster members', /(?:^n\d .*voter.*\n){3}/m);
@@ -130,6 +133,10 @@ describe('docs/docker.md', { skip: !hasDocker && 'there is no Docker engine' }, 
     await run("echo 'ENV UPGRADED=yes' >> ../Dockerfile");
     await run(UPGRADE_CLUSTER);
     for (const node of ['n1', 'n2', 'n3']) await run(`docker compose exec ${node} printenv UPGRADED`);
+    await run("echo 'ENV STOPPED=yes' >> ../Dockerfile");
+    await run(STOP_AND_UPGRADE_CLUSTER);
+    for (const node of ['n1', 'n2', 'n3']) await run(`docker compose exec ${node} printenv STOPPED`);
+    assert.equal((await client.get(kept.id))?.id, kept.id);
 
     const lost = await client.create(TASK);
     await run(MOVE_CLUSTER_AWAY);
