@@ -236,6 +236,7 @@ test('startNode reports all invalid options in one error', async () => {
     return true;
   });
   await assert.rejects(startNode({ host: '0.0.0.0' }), /no API token is set/);
+  await assert.rejects(startNode({ settings: { notice_format: 'chat' } }), /is now called notification_format/);
   const dataDir = join(tmpdir(), 'xcron-none # the big disk');
   await assert.rejects(startNode({ dataDir }), /^TypeError: dataDir = ".*" contains a comment/);
   assert.equal(existsSync(dataDir), false);

@@ -79,7 +79,7 @@ export function createJobTypeClient(
 
   async function waitById(id: string, signal: AbortSignal): Promise<unknown> {
     const status = await get(id, { signal });
-    if (status !== null) return waitForResult(client, status.id, status.result_run ?? status.run, signal);
+    if (status !== null) return waitForResult(client, status.id, status.result_run, signal);
     const message = `${app}:${job} has no job with the id ${id}, or retention has deleted it`;
     throw new XcronError(message, { code: 'task_not_found', status: 404, task_id: id });
   }

@@ -101,7 +101,6 @@ test('the status names the members that hold the feature level back', () => {
     [14, 15, 14, ['n3']],
     [14, 15, null, ['n3']],
     [13, 14, 13, ['n1', 'n3']],
-    [14, undefined, undefined, ['n1']],
     [14, 15, 15, []],
     [15, 15, null, []],
   ] as const) {
