@@ -50,7 +50,7 @@ func parseRun(header http.Header, body []byte, path string) (Run, error) {
 		return run, err
 	}
 	if run.PlannedAt, err = time.Parse(time.RFC3339, header.Get("xcron-planned-at")); err != nil {
-		return run, err
+		run.PlannedAt = run.ScheduledAt
 	}
 	// The header is only sent if it differs from the due time.
 	if run.NominalAt, err = time.Parse(time.RFC3339, header.Get("xcron-nominal-at")); err != nil {
