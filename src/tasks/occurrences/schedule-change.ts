@@ -64,7 +64,11 @@ export interface ChangePlan {
   readonly skipped: readonly DueTimesSkipped[];
 }
 
-export function planScheduleChange(task: Task, change: ScheduleChange): ChangePlan {
+/** `regularMs` is the first due time that is not carried. */
+export function planScheduleChange(
+  task: Task,
+  change: ScheduleChange,
+): ChangePlan & { readonly regularMs: number | null } {
   const { schedule, nowMs, effectiveMs, planner, withdrawn = [], unsent = [] } = change;
   const found = findConsumed(task, withdrawn, planner);
   // The new definition may have occurrences between now and a withdrawn run, and the preclaim did not consume those.
@@ -112,6 +116,7 @@ export function planScheduleChange(task: Task, change: ScheduleChange): ChangePl
   const isTracked = shiftsRuns(schedule) || shiftsRuns(task.definition.schedule) || task.consumed !== undefined;
   return {
     nextAtMs: carried[0]?.dueAtMs ?? regularMs,
+    regularMs,
     plan: {
       ...(isTracked ? { consumed } : {}),
       ...(carried.length === 0 ? {} : { carried }),

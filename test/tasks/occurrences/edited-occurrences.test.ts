@@ -9,10 +9,11 @@ import { decodeDeadlineWatch, encodeDeadlineRowKey } from '../../../src/tasks/no
 import { checkSuccessDeadline, decideSuccessDeadline } from '../../../src/tasks/notifications/success-deadline.ts';
 import { findLastReplanMs, scanBackfillDueTimes } from '../../../src/tasks/occurrences/backfill.ts';
 import { replanAfterCalendarChange } from '../../../src/tasks/occurrences/calendar-change.ts';
+import { nextRegularDueMs } from '../../../src/tasks/occurrences/due-times.ts';
 import { listOverdueOccurrences } from '../../../src/tasks/occurrences/schedule-change.ts';
 import { decideBacklogWait } from '../../../src/tasks/retries/backlog-policy.ts';
 import { isVisibleToClients } from '../../../src/tasks/runs/preclaim.ts';
-import { responseOutcome, Scenario } from '../scenario.ts';
+import { responseOutcome, Scenario, START_MS } from '../scenario.ts';
 
 /** Regression tests for faults that `npm run sim -- --edits` found. 4 January 2027 is a Monday. */
 
@@ -576,4 +577,20 @@ test('on a day with counts only, a backfill of a whole outage leaves no missed r
   const missed = { ...outage, outcome: 'no_sender', isApproximate: true } as const;
   const backfilled = { ...outage, outcome: 'succeeded', isRepeat: true } as const;
   assert.deepEqual(resolveOutcomes([excluded, missed, backfilled], [january(4), january(5)]), [[excluded, backfilled]]);
+});
+
+test('an edit that carries an overdue run adds no jittered run from before the edit', () => {
+  const editedAtMs = START_MS + 60_274;
+  // The creation time decides the task's id, and so its jitter.
+  for (let createdMs = 35_040; createdMs < 35_052; createdMs += 1) {
+    const given = new Scenario().at(START_MS + createdMs).create({ schedule: '@every 5s', jitterMs: 1_000 });
+    given.at(given.task.nextAtMs ?? 0).claim();
+    const changes = { schedule: '*/3 * * * * *', jitterMs: 4_000 };
+    given.at(editedAtMs).when({ type: 'UpdateTask', version: null, changes });
+    assert.equal(given.task.carried?.length, 1);
+    const plannedMs = nextRegularDueMs(given.task, editedAtMs, planner) ?? 0;
+    assert.equal(planner.nominalMs(given.task.definition.schedule, plannedMs), START_MS + 63_000);
+    given.after(8).claim();
+    assert.equal(given.task.nextAtMs, plannedMs);
+  }
 });
