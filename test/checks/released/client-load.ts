@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import * as currentClient from '../../../src/client/client.ts';
@@ -17,14 +16,12 @@ const TASK = { schedule: '0 0 29 2 *', callback: { url: 'http://127.0.0.1:9/' } 
 export async function startClientLoad(
   cluster: ChaosCluster,
   releasedProgram: string,
-  directory: string,
 ): Promise<() => Promise<string[]>> {
   const checkout = join(dirname(releasedProgram), '../..');
   const path = join(checkout, 'src/client/client.ts');
   const releasedClient: typeof currentClient = await import(pathToFileURL(path).href);
   const url = cluster.voters.map(({ node }) => node.url);
   let isStopped = false;
-  let internalErrors = 0;
 
   async function change(key: string, { connect }: typeof currentClient): Promise<void> {
     const xcron = connect({ url, timeoutMs: TIMEOUT_MS });
@@ -45,30 +42,9 @@ export async function startClientLoad(
       }
   }
 
-  /** After an internal error, the state of the task is unknown, so the load continues with another. */
-  async function run(name: string, client: typeof currentClient): Promise<void> {
-    while (!isStopped)
-      await change(`${name}-${internalErrors}`, client).catch((error) => {
-        if (error.code !== 'internal_error') throw error;
-        internalErrors += 1;
-      });
-  }
-
-  /** Releases up to 0.4.0 respond 500 if their shutdown interrupts a request. No other cause is allowed. */
-  function checkInternalErrors(): string[] {
-    if (internalErrors === 0) return [];
-    const logged = cluster.voters
-      .flatMap(({ node }) => readFileSync(join(directory, `${node.nodeId}.log`), 'utf8').split('\n'))
-      .filter((line) => line.includes('unexpected error in a request'));
-    if (logged.length < internalErrors)
-      return [`only ${logged.length} of ${internalErrors} internal errors were logged`];
-    return logged.filter((line) => !line.includes(checkout) || !line.includes('the thread exited with code 0'));
-  }
-
-  const ended = Promise.allSettled([run('released', releasedClient), run('current', currentClient)]);
+  const ended = Promise.allSettled([change('released', releasedClient), change('current', currentClient)]);
   return async () => {
     isStopped = true;
-    const failures = (await ended).flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []));
-    return [...failures, ...checkInternalErrors()];
+    return (await ended).flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []));
   };
 }

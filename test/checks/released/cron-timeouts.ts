@@ -6,7 +6,7 @@ import { createSingleNode } from '../../faults/scenarios/single-node.ts';
 import { sendJson } from '../../harness/client.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
-import type { UpgradeOptions } from './rolling-upgrade.ts';
+import type { UpgradeOptions } from './upgrade-steps.ts';
 
 /** The release whose createTask stores a timeout without marking it as automatic. */
 export const UNMARKED_TIMEOUTS_RELEASE = 'ad36193a';
@@ -23,7 +23,7 @@ const SCHEDULES = [
 /** Upgrades a node with recurring tasks from createTask. Each must succeed at the new level, and keep its timeout. */
 export async function checkCronTimeouts(
   t: TestContext,
-  { directory, released, current }: Omit<UpgradeOptions, 'entryVersion'>,
+  { directory, released, current }: UpgradeOptions,
 ): Promise<void> {
   const sink = await openSink();
   t.after(() => sink.close());

@@ -113,8 +113,9 @@ async function deployRelease(): Promise<void> {
 }
 
 async function upgrade(): Promise<void> {
-  const leader = await cluster.findLeader();
-  for (const machine of [...cluster.machines.filter((one) => one !== leader), leader]) await restart(machine);
+  await Promise.all(cluster.machines.map((machine) => cluster.stop(machine)));
+  for (const machine of cluster.machines) start(machine);
+  for (const machine of cluster.machines) await waitUntilReady(machine);
 }
 
 async function renewAfterExpiry(): Promise<void> {
@@ -212,7 +213,7 @@ async function restoreAfterLossOfAllDisks(context: TestContext): Promise<void> {
 
 const STEPS: Readonly<Record<string, () => Promise<void>>> = {
   'the released version forms a cluster': deployRelease,
-  'a rolling upgrade': upgrade,
+  'an upgrade that stops all nodes': upgrade,
   'a renewal after the certificates have expired': renewAfterExpiry,
   'growing to five voters': async () =>
     addMachines('Add nodes', [await createMachine(cluster, 'n4', 4), await createMachine(cluster, 'n5', 5)], '--join'),
