@@ -115,9 +115,8 @@ export function mayCampaign(
   if (newest === undefined) return false;
   const votesIn = ({ configuration }: IndexedConfiguration): boolean => isVoter(voterSetsOf(configuration), self);
   if (votesIn(newest)) return true;
-  const isCommitted = newest.index <= commitIndex;
-  if (isCommitted || allMemberIds(newest.configuration).includes(self)) return false;
-  // At most one configuration is uncommitted, so the one before it is the committed one.
-  const before = configurations.at(-2);
-  return before !== undefined && votesIn(before);
+  // The removal need not be the newest configuration, because a leader may have raised the feature level after it.
+  const at = configurations.findLastIndex(({ configuration }) => allMemberIds(configuration).includes(self));
+  const [before, removal] = [configurations[at], configurations[at + 1]];
+  return before !== undefined && removal !== undefined && removal.index > commitIndex && votesIn(before);
 }

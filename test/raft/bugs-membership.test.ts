@@ -343,3 +343,31 @@ test('a member that was down during its removal learns of it if it restarts with
   runFor(cluster, 2_000);
   assert.deepEqual(ofType(takeSent(cluster, 'n3'), 'pre-vote'), [], 'it never campaigns');
 });
+
+test('a leader that removes itself may still campaign after it has raised an outdated feature level', () => {
+  const cluster = createCluster(votersNamed('n1', 'n2'));
+  const [n1, n2] = [getNode(cluster, 'n1'), getNode(cluster, 'n2')];
+  /** Only n1 stores what it has appended last. Both nodes then start on a version that raises the level. */
+  const crashWhen = (condition: () => boolean): void => {
+    for (let round = 0; !condition(); round += 1) {
+      assert.ok(round < 50);
+      for (const node of [n1, n2]) flushDisk(cluster, node);
+      deliver(cluster);
+    }
+    flushDisk(cluster, n1);
+    cluster.inFlight.length = 0;
+    for (const node of [n1, n2]) {
+      crashNode(node);
+      startNode(Object.assign(node, { featureLevel: 3, oldestLevel: 2 }));
+    }
+  };
+  elect(cluster, 'n1');
+  runFor(cluster, 200);
+  stepNode(cluster, n1, { type: 'change-members', changeId: 1, change: removeMember('n1') });
+  crashWhen(() => coreOf(n1).configuration.members.length === 1 && coreOf(n1).configuration.outgoing === undefined);
+  runFor(cluster, 0);
+  expireElectionTimer(cluster, n1);
+  crashWhen(() => coreOf(n1).leading !== null);
+  runFor(cluster, 60_000);
+  assert.equal(currentRole(cluster, 'n2'), 'leader');
+});
