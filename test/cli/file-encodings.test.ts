@@ -60,3 +60,8 @@ test('the service next to an imported timer must be UTF-8 too', async (t) => {
   writeFileSync(timer.replace(/timer$/, 'service'), '[Service]\nExecStart=/bin/café\n', 'latin1');
   assert.match(JSON.stringify(await readImportSources([timer], {})), /a\.service:2: this is not UTF-8/);
 });
+
+test('a line of a CronJob that looks like a comment must be UTF-8, because it can be part of a command', async (t) => {
+  const manifest = writeFile(t, 'kind: CronJob\nargs:\n- |\n  #büro\n', 'latin1');
+  assert.match(JSON.stringify(await readImportSources([manifest], {})), /file:4: this is not UTF-8/);
+});

@@ -356,7 +356,7 @@ export function splitLeadingWords(content: string, count: number): readonly [str
 
 /** Tabs also separate the fields of a crontab, so only the doubled quotation marks in its last cell identify such a row. */
 function isSpreadsheetRow(line: string): boolean {
-  if (beginsWithFields(line)) return line.includes('""') && /\t"(?:[^"]|"")*"$/.test(line);
+  if (beginsWithFields(line) || /^@\w+\t/.test(line)) return /\t"[^"]*(?:""[^"]*)+"$/.test(line);
   const schedule = line.split(/\s+/, line.startsWith('@') ? 1 : SCHEDULE_FIELD_COUNT).join(' ');
   return /^"|;\S|[*"],\D|,["*/]|^@\w+,/.test(schedule);
 }

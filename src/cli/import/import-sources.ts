@@ -29,8 +29,12 @@ interface SourceOptions {
 /** Far larger than an import of 100,000 lines needs. */
 const FILE_BYTES_MAX = 64 * 1_024 * 1_024;
 
-/** A comment line begins with a number sign in every format, and in a systemd unit also with a semicolon. */
-const stripComments = (text: string): string => text.replace(/^[ \t]*[#;].*/gm, '');
+/**
+ * A comment line begins with a number sign, and in a systemd unit also with a semicolon. In a CronJob, such a line can be
+ * part of a command.
+ */
+const stripComments = (text: string): string =>
+  /\bkind["']? *: *["']?CronJob\b/.test(text) ? text : text.replace(/^[ \t]*[#;].*/gm, '');
 
 /**
  * Reads and parses all files before anything is created. A systemd service is not a source of its own: it supplies

@@ -248,6 +248,7 @@ describe('parseCrontabFile', () => {
   test('a row of a spreadsheet is rejected as such', () => {
     const rows = ['minute;hour;dom;month;dow;command', '0;3;*;*;*;/bin/x', '0,3,*,*,*,x', '"0,30",9,*,*,1-5,"a b"'];
     rows.push('0 4 * * *;/bin/y', '0 4 * * *,php y', '@daily,z', '"0 5 * * * w"', '0\t6\t*\t*\t1\t"echo ""a;b"""');
+    rows.push('@daily\t"curl ""http://a/x"""');
     for (const row of rows) assert.match(parseErrors(row).join(), /^1: this is a row of a spreadsheet/, row);
   });
   test('commas, semicolons, tabs and shell quoting do not make a crontab line a row of a spreadsheet', () => {
@@ -256,10 +257,11 @@ describe('parseCrontabFile', () => {
       '@daily a;b',
       '0\t8\t*\t*\t*\t"/my prog" ""',
       '0\t9\t*\t*\t*\t"/my prog"',
+      '0 5 * * *\t/bin/x\t""',
     ];
     assert.deepEqual(
       parseTasks(lines.join('\n')).map(({ command }) => command),
-      ['a;b', 'a;b', '"/my prog" ""', '"/my prog"'],
+      ['a;b', 'a;b', '"/my prog" ""', '"/my prog"', '/bin/x\t""'],
     );
   });
   test('CRON_TZ= applies to the following lines, until the next CRON_TZ=', () => {
