@@ -66,7 +66,7 @@ describe('validation of incoming frames', () => {
   test('a message is dropped unless the level that it names is admitted', () => {
     const asked: unknown[] = [];
     const validate = (frame: Buffer): string => {
-      const admit = (nodeId: string, level?: number) => asked.push(`${nodeId} ${level}`) > 0 && level === 7;
+      const admit = (member: string, level?: number) => asked.push(`${member} ${level}`) > 0 && level === 7;
       return causeOf(createValidatorForN2(null, admit).validate(SUBJECT, frame));
     };
     const buildDiscovery = (clusterId: string | null, more: object) => {
@@ -81,7 +81,11 @@ describe('validation of incoming frames', () => {
       buildDiscovery('c-2', { state: 'member' }),
     ];
     assert.deepEqual(frames.map(validate), ['batch', 'outdated', 'hail', 'outdated', 'hail']);
-    assert.deepEqual(asked, ['n1 7', 'n1 undefined', 'n1 7', 'n1 undefined'], 'another cluster is always reported');
+    assert.deepEqual(
+      asked,
+      ['n1/i-n1 7', 'n1/i-n1 undefined', 'n1/i-n1 7', 'n1/i-n1 undefined'],
+      'another cluster is always reported',
+    );
   });
 
   test('the validator drops duplicate, out-of-order and pre-restart messages as stale, tracking each sending instance separately', () => {

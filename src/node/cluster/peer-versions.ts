@@ -1,5 +1,6 @@
 import type { Clock } from '../../lib/base/clock.ts';
 import { setNewest } from '../../lib/collections/recent-map.ts';
+import { extractNodeId, type MemberId } from '../../raft/types.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { selectStoreFormatVersion } from '../../store/store-format.ts';
 import { ENTRY_VERSION, OLDEST_RUNNING_LEVEL } from '../../tasks/log/entry-version.ts';
@@ -26,21 +27,24 @@ const OLDEST_RUNNING_FORMAT = formatAt(OLDEST_RUNNING_LEVEL);
 export class PeerVersionFilter implements PeerVersions {
   readonly level = ENTRY_VERSION;
   readonly #options: PeerVersionFilterOptions;
-  /** When each outdated node last sent a message. */
-  readonly #ignoredAtMs = new Map<string, number>();
+  /** When each outdated peer last sent a message, and the level that it has named, if any. */
+  readonly #ignored = new Map<MemberId, { readonly atMs: number; readonly level: number | undefined }>();
 
   constructor(options: PeerVersionFilterOptions) {
     this.#options = options;
   }
 
-  admit(nodeId: string, level: number | undefined): boolean {
+  admit(peer: MemberId, namedLevel: number | undefined): boolean {
+    // An empty node may name its level only in its first requests.
+    const level = namedLevel ?? this.#ignored.get(peer)?.level;
     if (this.#isSupported(level)) {
-      this.#ignoredAtMs.delete(nodeId);
+      this.#ignored.delete(peer);
       return true;
     }
     const { clock, events } = this.#options;
+    const nodeId = extractNodeId(peer);
     const isKnown = this.#listIgnored().includes(nodeId);
-    setNewest(this.#ignoredAtMs, nodeId, clock.monotonicMs(), OUTDATED_PEERS_MAX);
+    setNewest(this.#ignored, peer, { atMs: clock.monotonicMs(), level }, OUTDATED_PEERS_MAX);
     if (!isKnown) events.membershipProblemFound(this.#describe([nodeId]));
     return false;
   }
@@ -61,7 +65,8 @@ export class PeerVersionFilter implements PeerVersions {
 
   #listIgnored(): readonly string[] {
     const sinceMs = this.#options.clock.monotonicMs() - ANNOUNCEMENT_TTL_MS;
-    return [...this.#ignoredAtMs].flatMap(([nodeId, atMs]) => (atMs > sinceMs ? [nodeId] : [])).sort();
+    const nodeIds = [...this.#ignored].flatMap(([peer, { atMs }]) => (atMs > sinceMs ? [extractNodeId(peer)] : []));
+    return [...new Set(nodeIds)].sort();
   }
 
   #describe(nodeIds: readonly string[]): string {

@@ -21,7 +21,7 @@ function createFilter(featureLevel: number, isEmpty = false) {
 
 test('a node hears the previous release and later ones, if they can read its log', () => {
   const peerLevels = [undefined, OUTDATED_LEVEL, OLDEST_RUNNING_LEVEL, ENTRY_VERSION, ENTRY_VERSION + 1];
-  const listHeard = (level: number) => peerLevels.filter((peer) => createFilter(level).filter.admit('n2', peer));
+  const listHeard = (level: number) => peerLevels.filter((peer) => createFilter(level).filter.admit('n2/i1', peer));
   assert.deepEqual(listHeard(OUTDATED_LEVEL), [OLDEST_RUNNING_LEVEL, ENTRY_VERSION, ENTRY_VERSION + 1]);
   assert.deepEqual(listHeard(OLDEST_RUNNING_LEVEL), [
     undefined,
@@ -40,18 +40,33 @@ test('the remedy depends on the data of the node that ignores a peer', () => {
     [ENTRY_VERSION, true, /Start n2 on this version/],
   ] as const) {
     const { filter } = createFilter(level, isEmpty);
-    filter.admit('n2', undefined);
+    filter.admit('n2/i1', undefined);
     assert.match(filter.problem ?? '', remedy);
   }
 });
 
 test('an ignored peer is logged once, and is named until it is upgraded or falls silent', () => {
   const { filter, time, logged } = createFilter(ENTRY_VERSION);
-  for (const nodeId of ['n3', 'n2', 'n3']) filter.admit(nodeId, undefined);
+  for (const nodeId of ['n3', 'n2', 'n3']) filter.admit(`${nodeId}/i1`, undefined);
   assert.equal(logged.length, 2);
   assert.match(filter.problem ?? '', /on n2, n3 is ignored/);
-  filter.admit('n2', ENTRY_VERSION);
+  filter.admit('n2/i1', ENTRY_VERSION);
   assert.match(filter.problem ?? '', /on n3 is ignored/);
   time.nowMs += ANNOUNCEMENT_TTL_MS;
   assert.equal(filter.problem, null);
+});
+
+test('an outdated node that has named its level stays ignored when it asks to join without one', () => {
+  const { filter } = createFilter(OLDEST_RUNNING_LEVEL);
+  const messages = [
+    ['n4/i1', OUTDATED_LEVEL],
+    ['n4/i1', undefined],
+    ['n4/i2', undefined],
+    ['n4/i1', OLDEST_RUNNING_LEVEL],
+    ['n4/i1', undefined],
+  ] as const;
+  assert.deepEqual(
+    messages.map(([member, level]) => filter.admit(member, level)),
+    [false, false, true, true, true],
+  );
 });
