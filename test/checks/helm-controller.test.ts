@@ -18,7 +18,7 @@ import { startControlPlane } from './containers/control-plane.ts';
 import { POD_NAMES, startKubelet } from './containers/kubelet.ts';
 
 const CHART = join(ROOT, 'ops', 'helm', 'xcron');
-const RELEASED_COMMIT = '887c302e';
+const RELEASED_COMMIT = 'ec80bcff5';
 const SAFE_ROLLOUT = POD_NAMES.toReversed().map((name) => ({ name, othersReady: 2 }));
 
 const random = (): string => randomBytes(32).toString('hex');
@@ -133,9 +133,8 @@ test('three pods are restored from a backup, and enter and leave maintenance aga
   await release.assertDelivers('xcron-1');
 });
 
-test('maintenance ends if the released chart began it, and resumes if its end is rolled back', async (t) => {
+test('maintenance that the released chart began resumes if its end is rolled back', async (t) => {
   const { kubelet, ...release } = await install(t, 'maintenance', releasedChart, 'maintenance=true');
-  await assert.rejects(release.upgrade('maintenance=false'), /upgrade with maintenance=true/);
   await release.upgrade('maintenance=true');
 
   kubelet.broken.add('xcron-2');

@@ -28,9 +28,6 @@ replaces the last pod whatever the state of the others, and ignores the disrupti
           {{- include "xcron.validateSecretChange" (dict "root" $ "oldName" .valueFrom.secretKeyRef.name) }}
         {{- end }}
       {{- end }}
-      {{- if eq (join " " .command) "sleep infinity" }}
-        {{- fail (printf "%s is in the maintenance mode of an older chart: upgrade with maintenance=true and --wait first" $podName) }}
-      {{- end }}
     {{- end }}
   {{- end }}
   {{- if not $isServing }}
@@ -44,7 +41,7 @@ replaces the last pod whatever the state of the others, and ignores the disrupti
 {{- end }}
 {{- end }}
 
-{{/* Rejects an upgrade that would delete a working pod, such as one that "kubectl scale" has added to an older chart. */}}
+{{/* Rejects an upgrade that would delete a working pod, such as one that "kubectl scale" has added. */}}
 {{- define "xcron.validateReplicas" -}}
 {{- $name := include "xcron.name" . }}
 {{- $replicas := int (include "xcron.replicas" .) }}
