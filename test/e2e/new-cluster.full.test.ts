@@ -23,7 +23,7 @@ async function pollUntilAvailable({ url }): Promise<string> {
   return result;
 }
 
-test('a node that bootstraps or joins never refuses a poll with feature_level_too_low', async (t) => {
+test('a node that bootstraps or joins serves polls as soon as it is available', async (t) => {
   const cluster = await openInProcessCluster([]);
   t.after(() => cluster.close());
   const peers = ['n1', 'n2', 'n3'];

@@ -8,7 +8,7 @@ import { cleanEnvironment } from '../clean-environment.ts';
 
 /** The SDKs of a released checkout run their own tests against current nodes. */
 
-const TYPESCRIPT_TESTS = ['test/embedded/jobs.test.ts', 'test/embedded/job-handler.test.ts'];
+const TYPESCRIPT_TESTS = ['test/embedded/jobs.full.test.ts', 'test/embedded/job-handler.test.ts'];
 const PYTHON_TESTS = ['test_xcron', 'test_jobs', 'test_workers', 'test_results', 'test_job_views', 'test_job_links'];
 const HOOKS = new URL('current-node-hooks.ts', import.meta.url).href;
 

@@ -88,7 +88,8 @@ async function tryOldMember(cluster: ChaosCluster, old: Machine): Promise<void> 
   const name = 'through the old node';
   assert.notEqual(await createTask(old, { ...YEARLY_TASK, name }), 201);
   assert.equal(await isReady(old), false);
-  assert.ok((await node.stop('SIGKILL')).status !== 0);
+  const { status, logTail } = await node.stop('SIGKILL');
+  assert.ok(status === 74 || status === 'SIGKILL', logTail);
   const listed = await call({ method: 'GET', url: `${others[0]?.node.url}/v1/tasks?name=${encodeURIComponent(name)}` });
   assert.deepEqual(listed.kind === 'answered' && listed.value.items, []);
   assert.deepEqual(await listMembers(others[0]), ['n1', 'n2', 'n3']);

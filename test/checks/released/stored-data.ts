@@ -48,7 +48,7 @@ export async function checkStoredData(
   const restored = await createNode(t, join(directory, 'restored'));
   upgraded.node.program = released;
   await upgraded.start();
-  const taskIds = await writeVariedHistory(t, upgraded.node.url, entryVersion);
+  const { taskIds, waitForNextRun } = await writeVariedHistory(t, upgraded.node.url, entryVersion);
   assert.equal((await upgraded.node.stop('SIGTERM')).status, 0);
   const backup = join(directory, 'xcron.backup');
   const saved = await runXcron(['store', 'backup', backup, '--data-dir', upgraded.node.dataDirectory], {}, released);
@@ -68,6 +68,7 @@ export async function checkStoredData(
       taskIds.filter((id) => !listed.includes(id)),
       [],
     );
+    await waitForNextRun();
     assert.equal((await single.node.stop('SIGTERM')).status, 0);
   }
   await assertReplays(upgraded);

@@ -8,17 +8,19 @@ import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
 
 const EVERY_SECOND = '* * * * * *';
+const ACTIVE_FIELDS = { jitter: '1s', except: ['2099-12-24'], expect: { within: '1h' } };
 const DAY_MS = 86_400_000;
 const TIMEOUT_MS = 120_000;
 
 /**
  * Makes a node of any release write many kinds of events, above all those that have a rule in `old-entries/rules.ts`.
- * Each step needs the entry version in its condition. Resolves to the ids of the tasks that are not finished.
+ * Each step needs the entry version in its condition. Resolves to the ids of the tasks that are not finished, and to
+ * a function that waits for the next run of one that is still active, with jitter and days off where they exist.
  */
-export async function writeVariedHistory(t: TestContext, url: string, version: number): Promise<readonly string[]> {
+export async function writeVariedHistory(t: TestContext, url: string, version: number) {
   const sink = await openSink(({ path }) => ({
     status: path === '/fail' ? 500 : 200,
-    delayMs: path === '/hang' ? TIMEOUT_MS : 0,
+    delayMs: path === '/slow' ? 3_000 : 0,
   }));
   t.after(() => sink.close());
   const request = async (method: CallOptions['method'], path: string, body: object = {}) => {
@@ -58,15 +60,17 @@ export async function writeVariedHistory(t: TestContext, url: string, version: n
   });
   const done = await create(inMs(-500), '/ok');
   const dead = await create(inMs(0), '/fail', { retry: { attempts: 1 } });
-  const hanging = await create(inMs(0), '/hang');
+  const active = await create('*/2 * * * * *', '/ok', version >= 9 ? ACTIVE_FIELDS : {});
+  const slow = await create(inMs(0), '/slow');
+  await waitForRequests(slow, 1);
+  // On a slow machine, the task may have completed.
+  await call({ method: 'DELETE', url: `${url}/v1/tasks/${slow}` });
   const edited = await create('0 3 * * *', '/ok', version >= 8 ? { key: 'edited' } : {});
   await request('POST', `/v1/tasks/${edited}/pause`);
   for (let edit = 0; edit <= TASK_HISTORY_RECORDS_MAX; edit += 1)
     await request('PATCH', `/v1/tasks/${edited}`, { name: `edit ${edit}` });
   await request('PATCH', `/v1/tasks/${edited}`, { schedule: '0 0 3 * * *' });
   await request('POST', `/v1/tasks/${edited}/resume`);
-  await waitForRequests(hanging, 1);
-  await request('DELETE', `/v1/tasks/${hanging}`);
   await waitForRun(done, 'succeeded');
   await waitForRun(dead, 'failed');
   if (version >= 8) await request('POST', `/v1/tasks/${dead}/executions/1/retry`);
@@ -85,7 +89,9 @@ export async function writeVariedHistory(t: TestContext, url: string, version: n
   for (const id of [healthy, failing]) await request('POST', `/v1/tasks/${id}/pause`);
   await request('POST', `/v1/tasks/${healthy}/resume`);
   await request('PATCH', `/v1/tasks/${healthy}`, { schedule: DISTANT_CRON });
-  // A stopping node would wait for the request that hangs.
-  await sink.close();
-  return [healthy, failing, edited];
+  const countRequests = (): number => sink.received.filter(({ taskId }) => taskId === active).length;
+  return {
+    taskIds: [healthy, failing, edited, active],
+    waitForNextRun: () => waitForRequests(active, countRequests() + 1),
+  };
 }
