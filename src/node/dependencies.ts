@@ -11,6 +11,7 @@ import type { NotificationFormat } from '../tasks/notifications/formats.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { ClusterEvents } from './cluster/events.ts';
+import type { PeerVersionFilter } from './cluster/peer-versions.ts';
 import type { LocalWorkers } from './delivery/http/connections/receivers.ts';
 import type { SecretStore } from './delivery/http/credentials/secrets.ts';
 import type { Sender } from './delivery/http/sender.ts';
@@ -92,7 +93,7 @@ export interface NodeDeps extends NodeSettings {
   readonly snapshots: SnapshotStore;
   readonly transport: Transport;
   /** Names the peers whose messages the transport drops because of their version. */
-  readonly versions?: { readonly problem: string | null };
+  readonly versions?: Pick<PeerVersionFilter, 'problem' | 'ignoredNodeIds'>;
   readonly sender: Sender;
   /** The `User-Agent` of the jobs that workers poll, as for `sender`. */
   readonly userAgent?: string;

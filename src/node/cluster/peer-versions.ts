@@ -43,15 +43,22 @@ export class PeerVersionFilter implements PeerVersions {
     }
     const { clock, events } = this.#options;
     const nodeId = extractNodeId(peer);
-    const isKnown = this.#listIgnored().includes(nodeId);
+    const isKnown = this.ignoredNodeIds.includes(nodeId);
     setNewest(this.#ignored, peer, { atMs: clock.monotonicMs(), level }, OUTDATED_PEERS_MAX);
     if (!isKnown) events.membershipProblemFound(this.#describe([nodeId]));
     return false;
   }
 
-  /** Names the outdated nodes that are running, and the remedy. Null if there are none. */
+  /** The outdated nodes that are running. */
+  get ignoredNodeIds(): readonly string[] {
+    const sinceMs = this.#options.clock.monotonicMs() - ANNOUNCEMENT_TTL_MS;
+    const current = [...this.#ignored].filter(([, { atMs, level }]) => atMs > sinceMs && !this.#isSupported(level));
+    return [...new Set(current.map(([peer]) => extractNodeId(peer)))].sort();
+  }
+
+  /** Names the ignored nodes and the remedy. Null if there are none. */
   get problem(): string | null {
-    const nodeIds = this.#listIgnored();
+    const nodeIds = this.ignoredNodeIds;
     return nodeIds.length === 0 ? null : this.#describe(nodeIds);
   }
 
@@ -63,12 +70,6 @@ export class PeerVersionFilter implements PeerVersions {
     return level >= OLDEST_RUNNING_LEVEL && formatAt(level) >= format;
   }
 
-  #listIgnored(): readonly string[] {
-    const sinceMs = this.#options.clock.monotonicMs() - ANNOUNCEMENT_TTL_MS;
-    const nodeIds = [...this.#ignored].flatMap(([peer, { atMs }]) => (atMs > sinceMs ? [extractNodeId(peer)] : []));
-    return [...new Set(nodeIds)].sort();
-  }
-
   #describe(nodeIds: readonly string[]): string {
     const { directory, isEmpty } = this.#options;
     const names = nodeIds.join(', ');
@@ -77,6 +78,6 @@ export class PeerVersionFilter implements PeerVersions {
       return `${ignored}, because it cannot read the log of this cluster. Start ${names} on this version`;
     if (isEmpty)
       return `${ignored}, because an empty node joins only after a member runs this version. Upgrade the cluster first, or start this node on the version of the cluster`;
-    return `${ignored}, because a rolling upgrade needs a cluster that has finished its upgrade to the previous release. Stop all nodes and start them on this version, or start this node on its old version again`;
+    return `${ignored}, because this node is more than one release ahead of its cluster, which is too far for a rolling upgrade. Stop all nodes and start them on this version, or start this node on its old version again`;
   }
 }

@@ -80,7 +80,7 @@ export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode 
     }),
     cancel: discovery.stop,
     describeWait: () => describeDiscoveryWait(peering, awaited, transport, versions),
-    missingPeers: discovery.silentPeers,
+    missingPeers: () => discovery.silentPeers().filter((nodeId) => !versions.ignoredNodeIds.includes(nodeId)),
     peerWarnings: options.peerWarnings,
     metrics: () => createEmptyMetrics(transport.counts()),
     status: () => createInitialStatus(directory.identity),

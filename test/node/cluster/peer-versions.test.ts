@@ -70,3 +70,13 @@ test('an outdated node that has named its level stays ignored when it asks to jo
     [false, false, true, true, true],
   );
 });
+
+test('a peer of the previous release is not named once an empty node knows the level of its cluster', () => {
+  const directory = { format: 1 };
+  const events = { membershipProblemFound() {} };
+  const filter = new PeerVersionFilter({ directory, isEmpty: true, clock: { monotonicMs: () => 0 }, events });
+  filter.admit('n2/i1', undefined);
+  assert.deepEqual(filter.ignoredNodeIds, ['n2']);
+  directory.format = selectStoreFormatVersion({ featureLevel: OLDEST_RUNNING_LEVEL });
+  assert.deepEqual([filter.ignoredNodeIds, filter.problem], [[], null]);
+});
