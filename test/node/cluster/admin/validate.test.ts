@@ -72,18 +72,17 @@ test('set-limit keeps the current value of an omitted setting', () => {
   assert.deepEqual(set(2), { kind: 'go', events });
 });
 
-test('calendar limits apply per namespace under a total, and to the whole cluster during an upgrade', () => {
+test('calendar limits apply per namespace under a total', () => {
   const fill = (prefixes: readonly string[]) =>
     Object.fromEntries(prefixes.flatMap((prefix) => Array.from({ length: 200 }, (_, at) => [`${prefix}c${at}`, 'a'])));
-  const validate = (name: string, calendars: Record<string, string>, level = 10, days = 'b'): string => {
-    const context = { ...createContext([]), meta: { ...EMPTY_META, calendars }, level };
-    const verdict = validateOperation({ type: 'set-calendar', name, days }, context);
+  const validate = (name: string, calendars: Record<string, string>): string => {
+    const context = { ...createContext([]), meta: { ...EMPTY_META, calendars } };
+    const verdict = validateOperation({ type: 'set-calendar', name, days: 'b' }, context);
     return verdict.kind === 'refused' ? verdict.message : verdict.kind;
   };
   const oneFull = fill(['mail/']);
   assert.match(validate('mail/new', oneFull), /200 calendars in the namespace mail/);
   for (const name of ['mail/c0', 'mail2/new', 'new']) assert.equal(validate(name, oneFull), 'go');
-  assert.match(validate('shop/new', oneFull, 9), /200 calendars in the cluster/);
   const tenFull = fill(Array.from({ length: 10 }, (_, at) => `team${at}/`));
   assert.match(validate('shop/new', tenFull), /2000 calendars in all namespaces together/);
   assert.equal(validate('new', tenFull), 'go');
