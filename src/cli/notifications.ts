@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { ok, type Result, refused } from '../lib/base/result.ts';
 import { escapeControlCharacters } from '../lib/text/untrusted-text.ts';
-import { NOTIFICATION_FORMATS } from '../tasks/notifications/formats.ts';
+import { NOTIFICATION_FORMATS } from '../tasks/notifications/format-names.ts';
 import { findLastEndedAttempt, waitForTestRun } from '../tasks/notifications/wait-for-test.ts';
 import { RESPONSE_REJECTED_ERROR } from '../tasks/runs/attempt-errors.ts';
 import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';

@@ -7,7 +7,7 @@ import type { LogStore } from '../store/log/log-store.ts';
 import type { SnapshotStore } from '../store/snapshots/snapshot-store.ts';
 import type { Projection } from '../store/state/projection.ts';
 import type { ProblemCheck } from '../tasks/cluster/problems.ts';
-import type { NotificationFormat } from '../tasks/notifications/formats.ts';
+import type { NotificationFormat } from '../tasks/notifications/format-names.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { ClusterEvents } from './cluster/events.ts';

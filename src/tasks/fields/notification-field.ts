@@ -1,7 +1,7 @@
 import { ok, refused } from '../../lib/base/result.ts';
 import { isMailAddress, isMailUrl } from '../callbacks/mail-url.ts';
 import { parseCallbackUrl } from '../callbacks/normalize-url.ts';
-import { NOTIFICATION_FORMATS, type NotificationFormat } from '../notifications/formats.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../notifications/format-names.ts';
 import { type FieldCodec, parseJsonOrKeep, type TypedJsonSchema } from './field-codecs.ts';
 
 type Headers = Readonly<Record<string, string>>;

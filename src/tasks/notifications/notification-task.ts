@@ -3,7 +3,7 @@ import type { TaskCreated, TaskUpdated } from '../evolve/event.ts';
 import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { Precondition } from '../log/entry.ts';
 import type { Callback, TaskDefinition } from '../task.ts';
-import type { NotificationFormat } from './formats.ts';
+import type { NotificationFormat } from './format-names.ts';
 import { formatOf, type Message, successRuleOf } from './formats.ts';
 import { NOTIFICATION_TAG } from './notification-tag.ts';
 import type { Placement } from './recipient-groups.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { NOTIFICATION_FORMATS } from '../../../src/tasks/notifications/formats.ts';
+import { NOTIFICATION_FORMATS } from '../../../src/tasks/notifications/format-names.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 import { draft, responseOutcome } from '../scenario.ts';
 import { CHAT, GroupScenario } from './group-scenario.ts';

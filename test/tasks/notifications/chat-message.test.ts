@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { buildDiscordMessage, buildSlackMessage } from '../../../src/tasks/notifications/chat-message.ts';
-import { formatOf, NOTIFICATION_FORMATS } from '../../../src/tasks/notifications/formats.ts';
+import { NOTIFICATION_FORMATS } from '../../../src/tasks/notifications/format-names.ts';
+import { formatOf } from '../../../src/tasks/notifications/formats.ts';
 import {
   buildBacklogNotification,
   buildOutageNotification,

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../../src/tasks/notifications/formats.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../../src/tasks/notifications/format-names.ts';
 import { draft, responseOutcome } from '../scenario.ts';
 import { CHAT, GroupScenario } from './group-scenario.ts';
 

@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import { isMailUrl } from '../../../tasks/callbacks/mail-url.ts';
 import { TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
 import { ALERT_AFTER_RUNS_MAX } from '../../../tasks/limits.ts';
-import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../../tasks/notifications/formats.ts';
+import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../../tasks/notifications/format-names.ts';
 import type { ApiClient } from '../../api/client.ts';
 import { Alert, ProblemAlert } from '../../components/alert.tsx';
 import { Button } from '../../components/button.tsx';

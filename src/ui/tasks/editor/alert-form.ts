@@ -1,5 +1,5 @@
 import { isMailUrl, MAIL_SCHEME } from '../../../tasks/callbacks/mail-url.ts';
-import type { NotificationFormat } from '../../../tasks/notifications/formats.ts';
+import type { NotificationFormat } from '../../../tasks/notifications/format-names.ts';
 import type { Task } from '../../api/responses.ts';
 import { formatHeaderLines, parseHeaderLines } from './header-lines.ts';
 

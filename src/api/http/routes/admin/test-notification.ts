@@ -5,7 +5,8 @@ import { isMailAddress, isMailUrl } from '../../../../tasks/callbacks/mail-url.t
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { HEADER_NAME_SCHEMA, URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
 import { TASK_FIELDS } from '../../../../tasks/fields/task-fields.ts';
-import { formatOf, NOTIFICATION_FORMATS, successRuleOf } from '../../../../tasks/notifications/formats.ts';
+import { NOTIFICATION_FORMATS } from '../../../../tasks/notifications/format-names.ts';
+import { formatOf, successRuleOf } from '../../../../tasks/notifications/formats.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { NotificationRecipient } from '../../../../tasks/notifications/notification-task.ts';
 import type { Task } from '../../../../tasks/task.ts';
