@@ -117,6 +117,7 @@ export function mayCampaign(
   if (votesIn(newest)) return true;
   // The removal need not be the newest configuration, because a leader may have raised the feature level after it.
   const at = configurations.findLastIndex(({ configuration }) => allMemberIds(configuration).includes(self));
-  const [before, removal] = [configurations[at], configurations[at + 1]];
+  const before = configurations[at];
+  const removal = configurations[at + 1];
   return before !== undefined && removal !== undefined && removal.index > commitIndex && votesIn(before);
 }

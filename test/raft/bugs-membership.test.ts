@@ -346,7 +346,8 @@ test('a member that was down during its removal learns of it if it restarts with
 
 test('a leader that removes itself may still campaign after it has raised an outdated feature level', () => {
   const cluster = createCluster(votersNamed('n1', 'n2'));
-  const [n1, n2] = [getNode(cluster, 'n1'), getNode(cluster, 'n2')];
+  const n1 = getNode(cluster, 'n1');
+  const n2 = getNode(cluster, 'n2');
   /** Only n1 stores what it has appended last. Both nodes then start on a version that raises the level. */
   const crashWhen = (condition: () => boolean): void => {
     for (let round = 0; !condition(); round += 1) {
