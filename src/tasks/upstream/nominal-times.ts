@@ -37,21 +37,26 @@ export function lastNominalMs(
  * Returns the nominal time up to which the occurrences of `upstream` count for a run with its own schedule. That is the
  * run's nominal time, unless either task has been moved to a workday.
  */
-export function findMatchedMs(
-  task: Scheduled,
-  run: Execution,
-  { task: upstream, runs }: UpstreamFacts,
-  planner: SchedulePlanner,
-): number {
+export function findMatchedMs(task: Scheduled, run: Execution, facts: UpstreamFacts, planner: SchedulePlanner): number {
+  const { task: upstream, runs } = facts;
   const atMs = findOwnTimeMs(task, run, upstream, planner);
   // An edit can have undone a move in the schedule, although its run was due already.
   const due = runs.filter(({ trigger, scheduledAtMs }) => trigger === 'schedule' && scheduledAtMs <= atMs);
   const carried = upstream.carried?.filter(({ dueAtMs }) => dueAtMs <= atMs) ?? [];
+  const movedMs = includeEarlierMoves(upstream, atMs, planner);
   return Math.max(
-    includeEarlierMoves(upstream, atMs, planner),
+    listUnadvancedMs(facts).some((nominalMs) => atMs < nominalMs && nominalMs <= movedMs) ? atMs : movedMs,
     ...due.map(nominalMsOf),
     ...carried.map(({ nominalMs }) => nominalMs),
   );
+}
+
+/** Lists the nominal times that were not due early. An edit can add a move to the schedule, but not to their runs. */
+function listUnadvancedMs({ task: { carried = [] }, runs }: UpstreamFacts): readonly number[] {
+  return [
+    ...runs.filter(({ trigger, shiftMs = 0 }) => trigger === 'schedule' && shiftMs >= 0).map(nominalMsOf),
+    ...carried.filter(({ dueAtMs, nominalMs }) => dueAtMs >= nominalMs).map(({ nominalMs }) => nominalMs),
+  ];
 }
 
 /**

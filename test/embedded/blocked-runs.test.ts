@@ -1,0 +1,39 @@
+/** What releases a blocked run and ends its task's block, when an edit, a backfill or a retry comes in between. */
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { startLinkedTasks } from './linked-tasks.ts';
+
+describe('an edit that moves upstream runs to the previous workday', () => {
+  // 6 March 2027 is a Saturday.
+  async function startBlockedReport(t: TestContext, fields: object) {
+    const linked = await startLinkedTasks(t, '2027-03-05T00:00:00Z');
+    await linked.put('import', { schedule: '0 12 * * SAT', ...fields });
+    await linked.put('report', { schedule: '0 18 * * FRI', after: ['import'] });
+    return linked;
+  }
+  const WEEKEND = { except: ['2027-03-06/2027-03-07'] };
+  const EDIT = { ...WEEKEND, otherwise: 'previous_workday' } as const;
+
+  for (const fields of [{}, { jitter: '20m' }, { ...WEEKEND, otherwise: 'next_workday' }])
+    test(`does not release a run by one that was due after it, with ${JSON.stringify(fields)}`, async (t) => {
+      const { advance, client, states } = await startBlockedReport(t, fields);
+      await advance('08T13:00');
+      await client().update({ key: 'import' }, EDIT);
+      await advance('08T13:01');
+      assert.deepEqual([await states('import'), await states('report')], [['succeeded'], ['waiting']]);
+    });
+
+  test('does not release a run by one that the edit finds overdue', async (t) => {
+    const { advance, client, states, putJob, pauseJobs, resumeJobs, work, runs } = await startBlockedReport(t, {});
+    await putJob('import', { schedule: '0 12 * * SAT', ...WEEKEND, otherwise: 'next_workday' });
+    await work('import');
+    await pauseJobs('import');
+    await advance('08T13:00');
+    await client().update({ key: 'import' }, EDIT);
+    await advance('08T13:01');
+    assert.equal((await runs('report'))[0].upstream[0].state, 'missed');
+    await resumeJobs('import');
+    await advance('08T13:02');
+    assert.deepEqual([await states('import'), await states('report')], [['succeeded'], ['waiting']]);
+  });
+});
