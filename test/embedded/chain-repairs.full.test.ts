@@ -88,3 +88,32 @@ test('blocked steps share the incident of their first blocker, and each names it
   );
   assert.equal((await client().get({ key: 'prune' })).health_cause.upstream, 'upload');
 });
+
+for (const chain of [false, true])
+  test(`after downtime, a chain follows new successes during a slow backfill, with chain: ${chain}`, async (t) => {
+    const { put, advance, client, statuses, stopUntil, takeCalls, target, runs } = await startLinkedTasks(t);
+    const retry = { attempts: 2, backoff: '20m', backoff_max: '20m' };
+    await put('dump', { schedule: '0 * * * *', overlap: 'queue', retry });
+    await put('upload', { after: ['dump'] });
+    await put('prune', { after: ['upload'] });
+    statuses.dump = 400;
+    await advance('01T20:10');
+    statuses.dump = 204;
+    // Each old time needs a retry, so the backfill takes hours.
+    const { respond } = target;
+    target.respond = (request) =>
+      String(request.headers['xcron-scheduled-at']) < '2027-03-01T20:10' ? 500 : respond(request);
+    await client().backfill({ key: 'dump' }, { from: '2027-03-01T00:30:00Z', failed: true, ...(chain && { chain }) });
+    await advance('01T20:11');
+    await stopUntil('2027-03-01T21:05:00Z');
+    takeCalls();
+    await advance('01T21:50');
+    assert.deepEqual(
+      takeCalls().filter((call) => call.endsWith('T21:00')),
+      ['dump 01T21:00', 'upload 01T21:00', 'prune 01T21:00'],
+    );
+    const waiting = (await runs('upload')).find(({ state }) => state === 'waiting');
+    assert.deepEqual(waiting?.upstream, [
+      { key: 'dump', state: 'pending', execution_id: null, task_id: null, run: null },
+    ]);
+  });

@@ -126,7 +126,7 @@ function isUndecided(task: ModelTask, nominalMs: number): boolean {
 
 const isSettled = (upstream: readonly UpstreamRun[]): boolean =>
   upstream.some(isBad) ||
-  (upstream.length > 0 && upstream.every(({ state, run }) => state === 'succeeded' || run !== undefined));
+  (upstream.length > 0 && upstream.every(({ state, taskId }) => state === 'succeeded' || taskId !== undefined));
 
 const findNewestWaitingRun = (task: ModelTask): ModelRun | undefined =>
   listGatedRuns(task).findLast(({ trigger }) => trigger === 'schedule');
