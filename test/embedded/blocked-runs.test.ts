@@ -1,7 +1,7 @@
 /** What releases a blocked run and ends its task's block, when an edit, a backfill or a retry comes in between. */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { startLinkedTasks } from './linked-tasks.ts';
+import { NIGHTLY, startLinkedTasks } from './linked-tasks.ts';
 
 describe('an edit that moves upstream runs to the previous workday', () => {
   // 6 March 2027 is a Saturday.
@@ -35,5 +35,34 @@ describe('an edit that moves upstream runs to the previous workday', () => {
     await resumeJobs('import');
     await advance('08T13:02');
     assert.deepEqual([await states('import'), await states('report')], [['succeeded'], ['waiting']]);
+  });
+});
+
+describe('a step that has given up while it was blocked', () => {
+  async function startTwoFailedNights(t: TestContext) {
+    const linked = await startLinkedTasks(t);
+    await linked.put('dump', { schedule: NIGHTLY });
+    await linked.put('upload', { after: ['dump'], give_up_after: '2h' });
+    linked.statuses.dump = 400;
+    await linked.advance('02T12:00');
+    linked.statuses.dump = 204;
+    async function repair(from: string, to: string) {
+      const range = { from: `2027-03-${from}T00:00:00Z`, to: `2027-03-${to}T03:00:00Z` };
+      await linked.client().backfill({ key: 'dump' }, { ...range, failed: true, chain: true });
+      await linked.clock.advance('1m');
+      return [await linked.states('upload'), (await linked.client().get({ key: 'upload' })).health];
+    }
+    return repair;
+  }
+
+  test('is healthy after the repair', async (t) => {
+    const repair = await startTwoFailedNights(t);
+    assert.deepEqual(await repair('01', '02'), [['cancelled', 'cancelled', 'succeeded', 'succeeded'], 'healthy']);
+  });
+
+  test('stays blocked until its latest time is repaired', async (t) => {
+    const repair = await startTwoFailedNights(t);
+    assert.deepEqual(await repair('01', '01'), [['cancelled', 'failed', 'succeeded'], 'blocked']);
+    assert.equal((await repair('02', '02'))[1], 'healthy');
   });
 });

@@ -3,7 +3,14 @@ import type { TaskId } from '../../../../src/tasks/task.ts';
 import { assertRule } from '../../checks/rule.ts';
 import { type AppliedDecision, InvariantChecker, type Obligation } from './link-checker.ts';
 import { findGraceMs, findStanding, isBad } from './matching.ts';
-import { CONCURRENT_MS, formatTask, formatTime, listGatedRuns, type ModelTask } from './task-model.ts';
+import {
+  CONCURRENT_MS,
+  formatTask,
+  formatTime,
+  listGatedRuns,
+  listScheduledRuns,
+  type ModelTask,
+} from './task-model.ts';
 
 const HOUR_MS = 3_600_000;
 /** The alert of a stalled run has a margin beyond the hour. */
@@ -158,12 +165,20 @@ export class AlertChecker extends InvariantChecker {
   }
 }
 
-/** An operator deals with a block by forcing or stopping a waiting run, or by changing the links. */
+/** An operator deals with a block by forcing or stopping a waiting run, by a repair, or by changing the links. */
 function mayEndBlock(task: ModelTask, event: TaskEvent): boolean {
   const isGated = (run: number): boolean => task.runs.get(run)?.state === 'gated';
+  if (event.type === 'UpstreamChecked') return repairsLatestTime(task, event);
   if (event.type === 'ExecutionRevived') return isGated(event.run);
   if (event.type === 'ExecutionsWithdrawn') return event.isStopped === true && event.runs.some(isGated);
   const isKept = (key: string): boolean =>
     event.type === 'TaskUpdated' && event.definition.after?.includes(key) === true;
   return event.type === 'TaskUpdated' && task.definition.after?.every(isKept) === false;
+}
+
+function repairsLatestTime(task: ModelTask, { run, upstream }: UpstreamChecked): boolean {
+  const checked = task.runs.get(run);
+  if (checked?.trigger !== 'backfill' || upstream.some(({ state }) => state !== 'succeeded')) return false;
+  const occurrences = [...listScheduledRuns(task), ...task.skipped];
+  return occurrences.every(({ dueAtMs }) => dueAtMs <= checked.dueAtMs);
 }

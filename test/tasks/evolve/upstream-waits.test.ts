@@ -1,0 +1,21 @@
+/** An entry of version 19 must give every member the state that 0.10.0 reaches. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Scenario, START_MS } from '../scenario.ts';
+
+const DUE_AT_MS = START_MS + 60_000;
+
+const applyEvent = (given: Scenario, event: object) =>
+  given.apply({ requires: [], events: [{ taskId: given.taskId, ...event }], by: 'schedule' });
+
+for (const version of [19, 20])
+  test(`in an entry of version ${version}, a repair ${version === 19 ? 'keeps' : 'ends'} the block`, () => {
+    const given = new Scenario().create({ after: ['dump'] }).at(DUE_AT_MS);
+    given.version = version;
+    given.claim();
+    applyEvent(given, { type: 'UpstreamChecked', run: 1, upstream: [{ key: 'dump', state: 'failed' }] });
+    const backfill = { sinceMs: DUE_AT_MS, scheduledAtMs: DUE_AT_MS, left: [] };
+    applyEvent(given, { type: 'ExecutionRequested', run: 2, executionId: 'repair', backfill });
+    applyEvent(given, { type: 'UpstreamChecked', run: 2, upstream: [{ key: 'dump', state: 'succeeded' }] });
+    assert.equal(given.state.task(given.taskId).blocked?.key, version === 19 ? 'dump' : undefined);
+  });
