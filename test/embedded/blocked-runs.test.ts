@@ -66,3 +66,25 @@ describe('a step that has given up while it was blocked', () => {
     assert.equal((await repair('02', '02'))[1], 'healthy');
   });
 });
+
+describe('a step that is due at 08:00, behind a failed dump that is edited and recovers the next night', () => {
+  async function listAlerts(t: TestContext, before: object, after: object): Promise<string[]> {
+    const { put, advance, statuses, alerts } = await startLinkedTasks(t);
+    await put('dump', { schedule: NIGHTLY, ...before });
+    await put('report', { schedule: '0 8 * * *', after: ['dump'] });
+    statuses.dump = 400;
+    await advance('01T03:00');
+    statuses.dump = 204;
+    await put('dump', { schedule: NIGHTLY, ...after });
+    await advance('02T09:00');
+    return alerts.map(({ at, task }) => `${task.key} ${at}`);
+  }
+
+  test('stays silent if the dump has alerted', async (t) => {
+    assert.deepEqual(await listAlerts(t, {}, { timeout: '1m' }), ['dump 01T02:00']);
+  });
+
+  test('alerts if the dump was below its `alert_after`', async (t) => {
+    assert.deepEqual(await listAlerts(t, { alert_after: 3 }, {}), ['report 01T09:00']);
+  });
+});

@@ -1,9 +1,10 @@
+import { isChange } from '../evolve/task-history.ts';
 import type { Execution, UpstreamRun } from '../execution.ts';
 import { STALL_ALERT_AFTER_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { mayAlertOnStall } from '../notifications/stalled-runs.ts';
 import type { EndedRun } from '../runs/unsent-runs.ts';
-import type { Blocker } from '../task.ts';
+import type { Blocker, TaskDefinition } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import type { CheckedRun, FactsByKey } from './check-run.ts';
 import { describeBlockCause, listBlockers } from './upstream.ts';
@@ -67,11 +68,23 @@ export function findBlockedAlert(
   return null;
 }
 
-/** A success clears the record of an alert. Without `alert_after`, each failure since the last update was reported. */
+/** A success clears the record of an alert. Without `alert_after`, each failure was reported. */
 function hasAlerted(blocker: TaskSummary, matched: Execution | undefined): boolean {
-  const { failureTold, recoveryOwed, definition, updatedAtMs, lastSuccessMs = 0 } = blocker;
+  const { failureTold, recoveryOwed, definition, lastSuccessMs = 0 } = blocker;
   const failedAtMs = matched?.state === 'failed' || matched?.state === 'unknown' ? (matched.endedAtMs ?? 0) : 0;
-  const wasCleared = updatedAtMs < failedAtMs && failedAtMs <= lastSuccessMs && (definition.alertAfter ?? 1) === 1;
+  const wasCleared =
+    failedAtMs <= lastSuccessMs && (definition.alertAfter ?? 1) === 1 && hasSameAlertsSince(blocker, failedAtMs);
   // An update of the blocker, as during its repair, turns `failureTold` into `recoveryOwed`.
   return wasCleared || (failureTold ?? recoveryOwed) === true;
+}
+
+const ALERT_FIELDS: readonly string[] = ['onFailure', 'alertAfter'] satisfies (keyof TaskDefinition)[];
+
+/** Whether the task had its present alert settings at that time. A history that starts later does not show that. */
+function hasSameAlertsSince({ updatedAtMs, records }: TaskSummary, sinceMs: number): boolean {
+  if (updatedAtMs < sinceMs) return true;
+  const changes = records.filter(isChange);
+  const updates = changes.filter(({ type, atMs }) => type === 'TaskUpdated' && atMs >= sinceMs);
+  const changesAlerts = updates.some(({ changed = [] }) => changed.some((field) => ALERT_FIELDS.includes(field)));
+  return !changesAlerts && changes.some(({ atMs }) => atMs < sinceMs);
 }
