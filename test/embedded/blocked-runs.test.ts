@@ -88,3 +88,18 @@ describe('a step that is due at 08:00, behind a failed dump that is edited and r
     assert.deepEqual(await listAlerts(t, { alert_after: 3 }, {}), ['report 01T09:00']);
   });
 });
+
+test("the retry of a trial's first step is sent, although its task has got `after` since", async (t) => {
+  const { put, advance, client, statuses, runs, states } = await startLinkedTasks(t);
+  await put('dump', { schedule: NIGHTLY });
+  await put('upload', { schedule: NIGHTLY });
+  await put('prune', { after: ['upload'] });
+  statuses.upload = 400;
+  await client().run({ key: 'upload' }, { chain: true });
+  await advance('01T00:01');
+  statuses.upload = 204;
+  await put('upload', { after: ['dump'] });
+  await client().retry((await runs('upload'))[0]);
+  await advance('01T00:02');
+  assert.deepEqual(await states('upload'), ['succeeded']);
+});

@@ -19,3 +19,15 @@ for (const version of [19, 20])
     applyEvent(given, { type: 'UpstreamChecked', run: 2, upstream: [{ key: 'dump', state: 'succeeded' }] });
     assert.equal(given.state.task(given.taskId).blocked?.key, version === 19 ? 'dump' : undefined);
   });
+
+for (const version of [19, 20])
+  test(`in an entry of version ${version}, the retry of a trial's first step ${version === 19 ? 'waits' : 'is due'}`, () => {
+    const given = new Scenario().create();
+    given.version = version;
+    applyEvent(given, { type: 'ExecutionRequested', run: 1, executionId: 'trial', chain: [] });
+    const task = given.state.task(given.taskId);
+    given.state.putTask({ ...task, openRuns: [], definition: { ...task.definition, after: ['dump'] } });
+    given.state.putExecution({ ...given.run(1), state: 'failed', endedAtMs: START_MS });
+    applyEvent(given, { type: 'ExecutionRevived', run: 1 });
+    assert.equal(given.run(1).nextAttemptAtMs, version === 19 ? null : START_MS);
+  });
