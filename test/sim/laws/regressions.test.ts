@@ -9,6 +9,16 @@ const BASE: Scenario = { startDate: '2027-02-24', cadence: 'hourly', a: PLAIN_TA
 const JOB = { ...PLAIN_TASK, isJob: true };
 const ALERTING = { on_failure: { url: ALERTS_URL } };
 
+const toOverlapCase = (overlap: string): Case => ({
+  law: 'done-upstream',
+  choice: 'once',
+  scenario: {
+    ...BASE,
+    cadence: 'fiveMinutes',
+    a: { ...PLAIN_TASK, target: 'slower', fields: { overlap, timeout: '9m' } },
+  },
+});
+
 const CASES: Record<string, Case> = {
   'a month-end run that is moved to Friday does not wait for the upstream run of Sunday': {
     law: 'done-upstream',
@@ -38,6 +48,18 @@ const CASES: Record<string, Case> = {
     law: 'inherited-twin',
     scenario: { ...BASE, a: JOB, steps: [{ action: 'job-pause', key: 'b', afterPeriods: 3.37 }] },
   },
+  'no step runs after a failed upstream run': {
+    law: 'follows',
+    choice: { isSlow: false, hasLongDowntime: false },
+    scenario: { ...BASE, a: { ...PLAIN_TASK, target: 'refuses' } },
+  },
+  'a repair leaves no dead letter to retry': {
+    law: 'repair-once',
+    choice: { failing: 'a', target: 'refuses' },
+    scenario: BASE,
+  },
+  'a dependent task follows `overlap: skip`': toOverlapCase('skip'),
+  'a dependent task follows `overlap: replace`': toOverlapCase('replace'),
   'a paused dependent job gives up, and alerts': {
     law: 'done-upstream',
     choice: 'once',
