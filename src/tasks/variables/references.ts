@@ -60,9 +60,9 @@ function parseReference(text: string, expression: string, closingBrace: string |
 /** Whether the text has a reference, valid or not. This allocates nothing, so every write can afford it. */
 export const hasReference = (text: string): boolean => text.search(REFERENCE) !== -1;
 
-export function* findReferences(text: string): Generator<Reference> {
-  for (const [whole, expression = '', closingBrace] of text.matchAll(REFERENCE))
-    yield parseReference(whole, expression, closingBrace);
+export function* findReferences(text: string): Generator<Reference & { readonly index: number }> {
+  for (const { 0: whole, 1: expression = '', 2: closingBrace, index } of text.matchAll(REFERENCE))
+    yield { ...parseReference(whole, expression, closingBrace), index };
 }
 
 /** Replaces each valid reference, and leaves all other text as it is. */
@@ -77,7 +77,7 @@ export function replaceVariables(text: string, evaluate: (variable: Variable) =>
 export const unquoteNumbers = (body: string): string => body.replace(NUMBER_REFERENCE, '$1}');
 
 /** Returns the parts of the callback that `scope` covers. */
-function listCoveredTexts({ url, headers, body }: CallbackTexts, scope: VariableScope): readonly string[] {
+export function listCoveredTexts({ url, headers, body }: CallbackTexts, scope: VariableScope): readonly string[] {
   return scope === 'url' ? [url] : [url, ...Object.values(headers), unquoteNumbers(body ?? '')];
 }
 

@@ -6,6 +6,7 @@ import { parseSchedule } from '../../../schedule/parse.ts';
 import { UTC_ZONE } from '../../../schedule/zones/time-zone.ts';
 import type { TaskDraft } from '../../../tasks/decide/command.ts';
 import type { TaskDefinition } from '../../../tasks/task.ts';
+import { checkOffsets } from '../../../tasks/variables/check-offsets.ts';
 import { checkReferences } from '../../../tasks/variables/check-references.ts';
 import { expandCallback } from '../../../tasks/variables/expand.ts';
 import { type CallbackTexts, findLocalReference, type VariableScope } from '../../../tasks/variables/references.ts';
@@ -40,7 +41,12 @@ export function checkVariables(
   before?: TaskDefinition,
 ): ApiError | null {
   if (scope == null || scope === 'off') return null;
-  const problem = checkReferences(callback, scope) ?? checkExpandedSize(callback, scope);
+  // A task that an earlier release has stored with such offsets can still be edited otherwise.
+  const isUntouched = callback === before?.callback && scope === before.variables;
+  const problem =
+    checkReferences(callback, scope) ??
+    (isUntouched ? null : checkOffsets(callback, scope)) ??
+    checkExpandedSize(callback, scope);
   if (problem !== null) return fieldError('validation_failed', '/variables', problem);
   const local = findLocalReference(callback, scope);
   if (local === undefined || !isOneTime(timing, before) || hasChosenUtc(timing, before)) return null;
