@@ -24,7 +24,7 @@ import {
 } from './next-fire.ts';
 import { addJitterMs, removeJitterMs } from './restricted-fires.ts';
 import type { CronSchedule, IntervalSchedule, OccurrenceSpan, Schedule } from './types.ts';
-import { DAY_SEC, findZone, type Zone } from './zones/time-zone.ts';
+import { DAY_SEC, findZone, UTC_ZONE, type Zone } from './zones/time-zone.ts';
 
 /**
  * Maps between fire times and nominal times. The nominal time of a fire is the time that the expression names, before a
@@ -130,6 +130,21 @@ export function listClockChangesMs(schedule: Schedule, fromMs: number, throughMs
   const zone = schedule.kind === 'once' ? null : zoneOf(schedule);
   const periods = zone?.offsetPeriods(Math.floor(fromMs / 1_000), Math.floor(throughMs / 1_000)) ?? [];
   return periods.slice(1).map(({ startSec }) => startSec * 1_000);
+}
+
+/**
+ * Returns by how much the local time of an occurrence is later than the time that the schedule names. If the clock skips
+ * from 02:00 to 03:00, that is 30 minutes for a run at 02:30. It is 0 for any occurrence that no such gap has delayed.
+ */
+export function gapDelayMs(schedule: Schedule, nominalMs: number): number {
+  const compiled = schedule.kind === 'once' || nominalMs % 1_000 !== 0 ? null : compiledOf(schedule);
+  if (compiled === null || compiled.line.isWildcard) return 0;
+  const { line, zone } = compiled;
+  const gapStartMs = nominalMs + zone.offsetSecAt(nominalMs / 1_000 - 1) * 1_000;
+  const gapEndMs = nominalMs + zone.offsetSecAt(nominalMs / 1_000) * 1_000;
+  const findLocalMatchMs = (fromMs: number): number => computeNextFireMs(line, UTC_ZONE, fromMs - 1) ?? Infinity;
+  if (gapEndMs <= gapStartMs || findLocalMatchMs(gapEndMs) === gapEndMs) return 0;
+  return Math.max(0, gapEndMs - findLocalMatchMs(gapStartMs));
 }
 
 /** Returns `atMs`, or the same local time on the next workday if `atMs` is on a day off. */

@@ -261,6 +261,8 @@ export interface SchedulePlanner {
   readonly endOfDayMs: (schedule: Schedule, atMs: number) => number;
   /** The instants in this range at which the schedule's time zone changes its clocks. */
   readonly listClockChangesMs: (schedule: Schedule, fromMs: number, throughMs: number) => readonly number[];
+  /** By how much a gap in the local time has delayed this occurrence, or 0. */
+  readonly gapDelayMs: (schedule: Schedule, nominalMs: number) => number;
   /** Returns `atMs`, or the same local time on the next workday if `atMs` is on a day off. */
   deferToWorkdayMs(schedule: Schedule, atMs: number): number;
   /** Returns the schedule with the days of its calendars inlined, for callers that compute fire times themselves. */

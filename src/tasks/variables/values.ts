@@ -5,12 +5,13 @@
 
 import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../lib/base/time-units.ts';
 import type { Zone } from '../../schedule/zones/time-zone.ts';
+import type { RunTimes } from '../execution.ts';
 import type { Offset, Variable } from './references.ts';
 
-type ZoneOffsets = Pick<Zone, 'offsetSecAt'>;
+type ZoneOffsets = Pick<Zone, 'offsetSecAt' | 'offsetPeriods'>;
 
 /** All that the values depend on. Neither the attempt nor the node is among it. */
-export interface RunFacts {
+export interface RunFacts extends RunTimes {
   readonly id: string;
   readonly nominalMs: number;
   readonly zone: ZoneOffsets;
@@ -22,8 +23,8 @@ interface ZonedTime {
   readonly localMs: number;
 }
 
-export function evaluateVariable({ name, offset }: Variable, { id, nominalMs, zone }: RunFacts): string {
-  const { atMs, localMs } = addOffset(nominalMs, offset, zone);
+export function evaluateVariable({ name, offset }: Variable, facts: RunFacts): string {
+  const { atMs, localMs } = addOffset(findScheduledTime(facts), offset, facts.zone);
   const local = new Date(localMs).toISOString();
   switch (name) {
     case 'date':
@@ -45,19 +46,23 @@ export function evaluateVariable({ name, offset }: Variable, { id, nominalMs, zo
     case 'unix_ms':
       return String(atMs);
     case 'id':
-      return id;
+      return facts.id;
   }
 }
 
+/** The local time is the one that the schedule names, even if the clock skips it. */
+function findScheduledTime({ nominalMs, gapDelayMs = 0, zone }: RunFacts): ZonedTime {
+  return { atMs: nominalMs, localMs: fromInstant(nominalMs, zone).localMs - gapDelayMs };
+}
+
 /** Minutes and hours are elapsed time. Days and months keep the local time of day. */
-function addOffset(fromMs: number, offset: Offset | null, zone: ZoneOffsets): ZonedTime {
-  const from = fromInstant(fromMs, zone);
+function addOffset(from: ZonedTime, offset: Offset | null, zone: ZoneOffsets): ZonedTime {
   if (offset === null || offset.amount === 0) return from;
   switch (offset.unit) {
     case 'm':
-      return fromInstant(fromMs + offset.amount * MINUTE_MS, zone);
+      return fromInstant(from.atMs + offset.amount * MINUTE_MS, zone);
     case 'h':
-      return fromInstant(fromMs + offset.amount * HOUR_MS, zone);
+      return fromInstant(from.atMs + offset.amount * HOUR_MS, zone);
     case 'd':
       return fromLocalTime(from.localMs + offset.amount * DAY_MS, zone);
     case 'mo':
@@ -82,12 +87,17 @@ const fromInstant = (atMs: number, zone: ZoneOffsets): ZonedTime => ({
 });
 
 /**
- * A repeated local time means its first occurrence, and a skipped one has the UTC offset from before the gap (RFC 5545,
- * section 3.3.5). The local fields stay as they are, so that a gap at midnight cannot change the date.
+ * A repeated local time means its first occurrence, and a skipped one the end of the gap, as in a schedule.
+ * The local fields stay as they are, so that a gap at midnight cannot change the date.
  */
 function fromLocalTime(localMs: number, zone: ZoneOffsets): ZonedTime {
   const withEarlierOffsetMs = localMs - utcOffsetMsAt(localMs - DAY_MS, zone);
   const withLaterOffsetMs = localMs - utcOffsetMsAt(localMs + DAY_MS, zone);
   const exactMs = [withEarlierOffsetMs, withLaterOffsetMs].find((atMs) => fromInstant(atMs, zone).localMs === localMs);
-  return { atMs: exactMs ?? withEarlierOffsetMs, localMs };
+  if (exactMs !== undefined) return { atMs: exactMs, localMs };
+  const [, afterGap] = zone.offsetPeriods(
+    Math.floor(withLaterOffsetMs / 1_000),
+    Math.ceil(withEarlierOffsetMs / 1_000),
+  );
+  return { atMs: afterGap === undefined ? withEarlierOffsetMs : afterGap.startSec * 1_000, localMs };
 }

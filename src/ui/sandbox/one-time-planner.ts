@@ -28,6 +28,7 @@ export const oneTimePlanner: SchedulePlanner = {
   },
   endOfDayMs: (_schedule, atMs) => atMs - (atMs % DAY_MS) + DAY_MS - 1,
   listClockChangesMs: () => [],
+  gapDelayMs: () => 0,
   deferToWorkdayMs: (_schedule, atMs) => atMs,
   listMissingCalendars: () => [],
   resolveCalendars: (schedule) => schedule,

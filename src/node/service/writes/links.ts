@@ -10,7 +10,6 @@ import { ANCESTORS_MAX } from '../../../tasks/limits.ts';
 import type { LogDecision } from '../../../tasks/log/entry.ts';
 import { getNamespacedKey, type NamespacedKey, toNamespacedKey } from '../../../tasks/namespaced-key.ts';
 import { hasReachedMaxRuns } from '../../../tasks/occurrences/due-times.ts';
-import { isSameSchedule } from '../../../tasks/occurrences/same-schedule.ts';
 import type { Task } from '../../../tasks/task.ts';
 import {
   type Ancestor,
@@ -19,7 +18,7 @@ import {
   checkLinks,
   type LinkedDraft,
 } from '../../../tasks/upstream/check-links.ts';
-import { decideInheritSchedule } from '../../../tasks/upstream/inherit-schedule.ts';
+import { decideInheritSchedule, isSameInheritance } from '../../../tasks/upstream/inherit-schedule.ts';
 import type { LinkGraph } from '../../../tasks/upstream/link-graph.ts';
 import { INHERITED_SCHEDULE, isInherited, toInheritedSchedule } from '../../../tasks/upstream/upstream.ts';
 import { findKeyOwner, type KeyOwner } from '../../replication/task-by-key.ts';
@@ -67,7 +66,7 @@ export async function resolveLinks<C extends Command>(
   if (command.type !== 'UpdateTask')
     return ok('draft' in command ? { ...command, draft: { ...command.draft, inherited } } : command);
   const current = stored?.definition.schedule;
-  if (current !== undefined && isInherited(current) && isSameSchedule(current, inherited)) return ok(command);
+  if (current !== undefined && isInherited(current) && isSameInheritance(current, inherited)) return ok(command);
   return ok({ ...command, changes: { ...command.changes, schedule: INHERITED_SCHEDULE, inherited } });
 }
 
@@ -171,7 +170,7 @@ export async function addInheritedUpdates(
 ): Promise<LogDecision> {
   const definition = decision.events.find((event) => event.type === 'TaskUpdated')?.definition;
   const key = definition === undefined ? null : getNamespacedKey(definition);
-  if (definition === undefined || key === null || isSameSchedule(definition.schedule, before.definition.schedule))
+  if (definition === undefined || key === null || isSameInheritance(definition.schedule, before.definition.schedule))
     return decision;
   const heirs = (await readLinks())?.descendantsOf(
     key,
