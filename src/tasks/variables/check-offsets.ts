@@ -37,7 +37,9 @@ const mayMeanMonths = ({ name, offset }: Variable): boolean =>
   (name === 'year' || name === 'month') && offset?.unit === 'm' && Math.abs(offset.amount) <= LIKELY_MONTHS_MAX;
 
 const hasSameOffset = (one: Variable, other: Variable): boolean =>
-  one.offset?.amount === other.offset?.amount && one.offset?.unit === other.offset?.unit;
+  one.isPrevious === other.isPrevious &&
+  one.offset?.amount === other.offset?.amount &&
+  one.offset?.unit === other.offset?.unit;
 
 /** Groups the neighbouring parts of each date. A name that occurs again starts a new date. Other variables stand alone. */
 function groupByDate(text: string): readonly (readonly DatePart[])[] {

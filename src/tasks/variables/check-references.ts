@@ -16,11 +16,15 @@ const REFERENCES_MAX = 100;
 /** Redaction reads the names of secrets from the stored callback, and would miss a name that a variable completes. */
 const IN_SECRET_NAME = /(?:\{|%7b)secret(?::|%3a)[\w.-]*(?:\$|%24)(?:\{|%7b)run/i;
 
+const PREVIOUS = '.previous';
+
 const LIKELY_MEANINGS: ReadonlyMap<string, string> = new Map([
   ['yesterday', 'date-1d'],
   ['today', 'date'],
   ['tomorrow', 'date+1d'],
   ['timestamp', 'unix'],
+  ['previous', 'previous.time'],
+  ['prev', 'previous.time'],
 ]);
 
 /** Returns why the callback cannot have variables in this scope, or null. The text follows the name of the field. */
@@ -40,18 +44,20 @@ export function checkReferences(callback: CallbackTexts, scope: VariableScope): 
   return null;
 }
 
-function describeInvalidReference({ text, expression }: Reference): string {
+function describeInvalidReference({ text, expression: whole }: Reference): string {
+  const prefix = whole.startsWith(`${PREVIOUS}.`) ? PREVIOUS : '';
+  const expression = whole.slice(prefix.length);
   const problem = `has no variable ${text}`;
   const [, name = '', rest = ''] = /^(?:%3a|\W)+(\w*)(.*)$/i.exec(expression) ?? [];
   const isKnown = VARIABLE_NAMES.some((known) => known === name);
   if (!isKnown || !expression.startsWith(`.${name}`)) {
     const meant = isKnown ? name : (LIKELY_MEANINGS.get(name) ?? suggestName(name, VARIABLE_NAMES));
-    const suggestion = meant === undefined ? '' : ` (did you mean \${run.${meant}}?)`;
+    const suggestion = meant === undefined ? '' : ` (did you mean \${run${prefix}.${meant}}?)`;
     return `${problem}${suggestion}: the names are ${VARIABLE_NAMES.join(', ')}`;
   }
   if (rest.endsWith(':number'))
     return `${problem}: ":number" needs a string in a JSON body that consists of one variable, unix or unix_ms`;
   if (!/(?:\}|%7d)$/i.test(text)) return `${problem}: a closing brace must follow the name or its offset`;
-  if (name === 'id') return `${problem}: id takes no offset`;
+  if (name === 'id') return `${problem}: id ${prefix === '' ? 'takes no offset' : 'has no previous value'}`;
   return `${problem}: a time takes no format, and one offset of up to four digits in m, h, d or mo, such as -1d`;
 }

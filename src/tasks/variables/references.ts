@@ -25,6 +25,8 @@ export interface Offset {
 export interface Variable {
   readonly name: (typeof VARIABLE_NAMES)[number];
   readonly offset: Offset | null;
+  /** The value is that of the schedule's time before the run's, as in `${run.previous.date}`. */
+  readonly isPrevious: boolean;
 }
 
 /** A text that is meant as a variable. */
@@ -39,18 +41,19 @@ export interface Reference {
 /** URL libraries and forms percent-encode a reference. The second group is absent if the brace is never closed. */
 const REFERENCE = /(?:\$|%24)(?:\{|%7b)run((?:[.:]|%3a)(?:(?!%7d)[\w.:+% -]){0,40})(\}|%7d)?/gi;
 const BARE_NAME = new RegExp(String.raw`(?:\$|%24)(?:\{|%7[bB])(${VARIABLE_NAMES.join('|')})(?:[-+}]|%7[dD])`);
-const EXPRESSION = /^\.([a-z_]+)(?:([+-]\d{1,4})([a-z]+))?$/;
+const EXPRESSION = /^(\.previous)?\.([a-z_]+)(?:([+-]\d{1,4})([a-z]+))?$/;
 /** A whole JSON string that is no member name. */
-const NUMBER_REFERENCE = /(?<!\\)"(\$\{run\.unix(?:_ms)?(?:[+-]\w{1,6})?):number\}"(?!\s*:)/g;
+const NUMBER_REFERENCE = /(?<!\\)"(\$\{run(?:\.previous)?\.unix(?:_ms)?(?:[+-]\w{1,6})?):number\}"(?!\s*:)/g;
 
 function parseVariable(expression: string): Variable | null {
-  const [, nameText, amountText, unitText] = EXPRESSION.exec(expression.replace(/%2b/i, '+')) ?? [];
+  const [, previous, nameText, amountText, unitText] = EXPRESSION.exec(expression.replace(/%2b/i, '+')) ?? [];
   const name = VARIABLE_NAMES.find((known) => known === nameText);
-  if (name === undefined) return null;
-  if (amountText === undefined) return { name, offset: null };
+  const isPrevious = previous !== undefined;
+  if (name === undefined || (isPrevious && name === 'id')) return null;
+  if (amountText === undefined) return { name, offset: null, isPrevious };
   const unit = OFFSET_UNITS.find((known) => known === unitText);
   if (unit === undefined || name === 'id') return null;
-  return { name, offset: { amount: Number(amountText), unit } };
+  return { name, offset: { amount: Number(amountText), unit }, isPrevious };
 }
 
 function parseReference(text: string, expression: string, closingBrace: string | undefined): Reference {
@@ -94,6 +97,12 @@ export function findBareName(callback: CallbackTexts, scope: VariableScope): str
 export function findLocalReference(callback: CallbackTexts, scope: VariableScope): Reference | undefined {
   for (const reference of findCallbackReferences(callback, scope))
     if (LOCAL_NAMES.some((name) => name === reference.variable?.name)) return reference;
+  return undefined;
+}
+
+/** Returns the first reference to the previous time. */
+export function findPreviousReference(callback: CallbackTexts, scope: VariableScope): Reference | undefined {
+  for (const reference of findCallbackReferences(callback, scope)) if (reference.variable?.isPrevious) return reference;
   return undefined;
 }
 

@@ -23,8 +23,9 @@ interface ZonedTime {
   readonly localMs: number;
 }
 
-export function evaluateVariable({ name, offset }: Variable, facts: RunFacts): string {
-  const { atMs, localMs } = addOffset(findScheduledTime(facts), offset, facts.zone);
+export function evaluateVariable({ name, offset, isPrevious }: Variable, facts: RunFacts): string {
+  const scheduled = findScheduledTime(isPrevious ? (facts.previous ?? facts) : facts, facts.zone);
+  const { atMs, localMs } = addOffset(scheduled, offset, facts.zone);
   const local = new Date(localMs).toISOString();
   switch (name) {
     case 'date':
@@ -51,7 +52,10 @@ export function evaluateVariable({ name, offset }: Variable, facts: RunFacts): s
 }
 
 /** The local time is the one that the schedule names, even if the clock skips it. */
-function findScheduledTime({ nominalMs, gapDelayMs = 0, zone }: RunFacts): ZonedTime {
+function findScheduledTime(
+  { nominalMs, gapDelayMs = 0 }: Pick<RunFacts, 'nominalMs' | 'gapDelayMs'>,
+  zone: ZoneOffsets,
+): ZonedTime {
   return { atMs: nominalMs, localMs: fromInstant(nominalMs, zone).localMs - gapDelayMs };
 }
 

@@ -20,6 +20,7 @@ for (const [path, message] of [
   ['<year>/<month+1mo>', /run\.year\} and \$\{run\.month\+1mo\} in one date/],
   ['<year>%2F<month>%2F<day-1d>', /same offset/],
   ['<month-1d>/<day-1d>/<year>', /same offset/],
+  ['<year>/<previous.month>', /in one date/],
   ['<year-1d><month-1mo>', /same offset/],
   ['<month-7d><day-7d>-<month><day-1d>', /same offset/],
 ] as const)

@@ -9,7 +9,12 @@ import type { TaskDefinition } from '../../../tasks/task.ts';
 import { checkOffsets } from '../../../tasks/variables/check-offsets.ts';
 import { checkReferences } from '../../../tasks/variables/check-references.ts';
 import { expandCallback } from '../../../tasks/variables/expand.ts';
-import { type CallbackTexts, findLocalReference, type VariableScope } from '../../../tasks/variables/references.ts';
+import {
+  type CallbackTexts,
+  findLocalReference,
+  findPreviousReference,
+  type VariableScope,
+} from '../../../tasks/variables/references.ts';
 import type { RunFacts } from '../../../tasks/variables/values.ts';
 import { getTaskTimeZone } from '../../../tasks/variables/variable-zone.ts';
 import { type ApiError, fieldError } from '../responses/api-error.ts';
@@ -48,6 +53,13 @@ export function checkVariables(
     (isUntouched ? null : checkOffsets(callback, scope)) ??
     checkExpandedSize(callback, scope);
   if (problem !== null) return fieldError('validation_failed', '/variables', problem);
+  const previous = findPreviousReference(callback, scope);
+  if (previous !== undefined && isOneTime(timing, before))
+    return fieldError(
+      'validation_failed',
+      '/variables',
+      `has ${previous.text}, but a one-time task has no previous time: use an offset, such as \${run.time-1d}`,
+    );
   const local = findLocalReference(callback, scope);
   if (local === undefined || !isOneTime(timing, before) || hasChosenUtc(timing, before)) return null;
   const message = `must be "UTC" for ${local.text}, because a one-time task has no time zone: for a local date, write the date itself`;

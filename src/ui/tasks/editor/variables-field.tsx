@@ -26,7 +26,8 @@ const Reference = () => (
         {meaning}: <code>{names.map(toVariable).join(' ')}</code>
       </div>
     ))}
-    A time takes one offset in m, h, d or mo, as in <Variable name="date-1d" />.
+    A time takes one offset in m, h, d or mo, as in <Variable name="date-1d" />. The due time before has the same names,
+    as in <Variable name="previous.date" />.
   </>
 );
 

@@ -10,7 +10,8 @@ import { ALERTS_URL, type Headers, nominalAtOf, type TargetHost, type Targets } 
 
 export const originOf = (key: string): string => `http://${key}.test`;
 const VARIABLE = `\${run.time}`;
-export const callbackOf = (key: string) => ({ url: `${originOf(key)}/${key}?at=${VARIABLE}` });
+const PREVIOUS = `\${run.previous.time}`;
+export const callbackOf = (key: string) => ({ url: `${originOf(key)}/${key}?from=${PREVIOUS}&at=${VARIABLE}` });
 const keyOf = (url: string | URL): string => new URL(url).hostname.replace('.test', '');
 
 const CONNECT_MS = 1;
@@ -72,10 +73,12 @@ export class HttpTargets {
   }
 }
 
-/** Whatever has happened to a run, its variable is either literal or has the nominal time. */
+/** Whatever has happened to a run, its variables are either literal, or give a window that ends at its nominal time. */
 function assertVariable(path: string, headers: Headers): void {
-  const [, at = VARIABLE] = path.split('?at=');
-  if (at !== VARIABLE) assert.equal(Date.parse(at), Date.parse(nominalAtOf(headers)), path);
+  const [, from = PREVIOUS, at = VARIABLE] = path.split(/\?from=|&at=/);
+  if (at === VARIABLE) return;
+  assert.equal(Date.parse(at), Date.parse(nominalAtOf(headers)), path);
+  assert.ok(Date.parse(from) < Date.parse(at), path);
 }
 
 const createRefusal = (): Error =>
