@@ -22,8 +22,9 @@ test('every kind of write reports the warnings of a task, and a read does not', 
     // An earlier run meets the deadline.
     [{ schedule: '30 * * * *', expect, on_failure, jitter: '50m' }, null],
     [{ schedule: '0 6 * * *', expect: { within: '5m' }, on_failure, jitter: '2h' }, null],
-    [{ schedule: '@hourly', misfire: 'all', overlap: 'skip' }, /only the oldest/],
-    [{ schedule: '@hourly', misfire: 'all', overlap: 'queue' }, /only the latest/],
+    [{ schedule: '@hourly', misfire: 'all', overlap: 'skip' }, /only the latest missed run: use "overlap: queue"/],
+    [{ schedule: '@hourly', misfire: 'all', overlap: 'replace' }, /only the latest/],
+    [{ schedule: '@hourly', misfire: 'all', overlap: 'queue' }, null],
     [{ schedule: '@hourly', misfire: 'all' }, null],
   ];
   for (const [at, [fields, pattern]] of cases.entries()) {
@@ -45,9 +46,9 @@ test('every kind of write reports the warnings of a task, and a read does not', 
   }
   const created = await runCliInProcess([
     ...['task', 'create', '--server', url(), '--schedule', '@hourly', '--url', callback.url, '--json'],
-    ...['--misfire', 'all', '--overlap', 'queue'],
+    ...['--misfire', 'all', '--overlap', 'skip'],
   ]);
-  assert.match(created.err, /^xcron: warning: "misfire: all" with "overlap: queue"/);
+  assert.match(created.err, /^xcron: warning: "misfire: all" with "overlap: skip"/);
   assert.equal(JSON.parse(created.out).warnings.length, 1);
 });
 
@@ -55,18 +56,6 @@ test('the default failure URL of a node satisfies expect', async (t) => {
   const node = await startNode({ settings: { on_failure_url: 'https://alerts.example/hook' } });
   t.after(() => node.stop());
   assert.equal((await node.client.create({ schedule: DISTANT_CRON, expect, callback })).warnings, undefined);
-});
-
-test('misfire: all sends the oldest missed run with overlap: skip, and the latest with overlap: queue', async (t) => {
-  const { clock, target, put, stopUntil } = await startRestartableNode(t, '2027-03-01T12:30:00Z');
-  for (const overlap of ['skip', 'queue'] as const)
-    await put(overlap, { schedule: '@hourly', misfire: 'all', overlap });
-  await stopUntil('2027-03-01T17:30:00Z');
-  await clock.advance('10m');
-  assert.deepEqual(target.received.map(({ path, headers }) => `${path} ${headers['xcron-scheduled-at']}`).sort(), [
-    '/queue 2027-03-01T17:00:00.000Z',
-    '/skip 2027-03-01T13:00:00.000Z',
-  ]);
 });
 
 test('an edit names the pending run that it drops, in the API and in the CLI', async (t) => {

@@ -4,8 +4,10 @@
  */
 
 import { type Execution, readySinceMs, type UpstreamRun } from '../execution.ts';
+import { MISFIRE_RUNS_DEFAULT } from '../limits.ts';
 import { isBackfillsTurn, listStartedOpenRuns } from '../occurrences/backfill.ts';
 import { type ClaimContext, findOldestSendableMs } from '../runs/claim.ts';
+import { queuesAllRuns } from '../runs/sends-all-runs.ts';
 import type { Task } from '../task.ts';
 import type { CheckedRun } from './check-run.ts';
 import { type Effect, skipWaitingRun } from './skip-runs.ts';
@@ -20,6 +22,8 @@ export type OverlapVerdict =
 export interface OtherRuns {
   /** The later scheduled runs that have all their successes too. */
   readonly later: readonly CheckedRun[];
+  /** An earlier scheduled run still waits, and is not blocked. */
+  readonly hasEarlier: boolean;
   /** The runs that are released and have had no attempt. */
   readonly unclaimed: readonly Execution[];
 }
@@ -37,6 +41,9 @@ export function applyOverlap(
   if (overlap === 'allow') {
     const isRepeated = others.later.some(({ upstream }) => hasSameRuns(upstream, checked.upstream));
     if (isRepeated && definition.misfire !== 'all') return { kind: 'skip' };
+  } else if (queuesAllRuns(definition)) {
+    if (others.later.length >= (definition.misfireMax ?? MISFIRE_RUNS_DEFAULT)) return { kind: 'skip' };
+    if (others.hasEarlier || started.length > 0 || isBackfillsTurn(task)) return { kind: 'wait' };
   } else if (others.later.length > 0 || (overlap === 'skip' && started.length > 0)) return { kind: 'skip' };
   else if (overlap === 'queue' && (started.length > 0 || isBackfillsTurn(task))) return { kind: 'wait' };
 
@@ -65,7 +72,7 @@ function listSuperseded(
 ): readonly Execution[] {
   const { overlap, misfire } = task.definition;
   const earlier = unclaimed.filter(({ scheduledAtMs }) => scheduledAtMs < later.scheduledAtMs);
-  if (overlap !== 'allow') return earlier;
+  if (overlap !== 'allow' && !queuesAllRuns(task.definition)) return earlier;
   if (misfire === 'all' || earlier.some((run) => isCatchUp(task, run, later, context))) return [];
   const oldestSendableMs = findOldestSendableMs(task, { nowMs: context.nowMs, waitedSinceMs: 0 });
   return earlier.filter((run) => waitingSinceMs(run) < oldestSendableMs);

@@ -30,10 +30,6 @@ export const EXCEPTIONS = {
     page: 'schedules.md',
     quote: 'a run that is due at 9:00 and has not started by 9:05 is not sent.',
   },
-  skippedOrCancelled: {
-    page: 'schedules.md',
-    quote: 'Keep `overlap: allow`, because any other overlap policy skips or cancels all but one of them.',
-  },
   deadlineOfEachMissedRun: {
     page: 'dependencies.md',
     quote: 'With `misfire: all`, each missed run has its own `start_within`, so each can fail.',
@@ -66,7 +62,7 @@ export const EXCEPTIONS = {
   },
   overlapEndsWaitingRuns: {
     page: 'schedules.md',
-    quote: 'To keep every run waiting, set `misfire: all` with `overlap: allow`.',
+    quote: 'To keep every run waiting, set `misfire: all` with `overlap: allow` or `queue`.',
   },
   pacedIntervalsGrow: { page: 'failures.md', quote: 'their intervals grow from seconds to hours' },
   dryBackfillWarns: { page: 'http-api.md', quote: 'a dry run also warns if the task is paused or cancelled.' },

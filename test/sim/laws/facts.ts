@@ -7,7 +7,7 @@ import type { Execution } from '../../../src/client/responses.ts';
 import { isExcused } from './exceptions.ts';
 import { omitFields } from './fields.ts';
 import type { Play } from './play.ts';
-import { catchesUp, type Scenario, usesField, withFieldsOf } from './scenario.ts';
+import { type Scenario, usesField, withFieldsOf } from './scenario.ts';
 import { toTimestamp } from './world/api.ts';
 import type { Alert } from './world/targets.ts';
 
@@ -90,20 +90,6 @@ export function isExpiryUnderLimit(scenario: Scenario, fact: Fact): boolean {
   const isOfExpiry =
     fact.kind === 'health' || fact.kind === 'alert' || isReportOf(fact, 'failed', 'skipped', 'missed', 'pending');
   return isExcused('expiryAtTurn', isOfExpiry && usesField(own, 'limit') && usesField(own, 'start_within'));
-}
-
-/** `replace` cancels each missed run when the next one starts. A few milliseconds decide whether it was sent before. */
-export function isReplacedMisfire(scenario: Scenario): Excuse {
-  const replacesMisfires = (own: Scenario): boolean => catchesUp(own) && usesField(own, 'overlap', 'replace');
-  return ({ kind, key, atMs = 0, nominalAtMs = 0 }, all) => {
-    const isMisfire = kind === 'call' && atMs - nominalAtMs > TOLERANCE_MS;
-    const isReplacedBy = (other: Fact): boolean =>
-      other.key === key && (other.nominalAtMs ?? 0) > nominalAtMs && Math.abs((other.atMs ?? 0) - atMs) <= RACE_MS;
-    return isExcused(
-      'skippedOrCancelled',
-      isMisfire && replacesMisfires(withFieldsOf(scenario, key)) && all.some(isReplacedBy),
-    );
-  };
 }
 
 const formatFact = ({ kind, key, text, atMs }: Fact): string =>

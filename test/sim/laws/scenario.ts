@@ -140,7 +140,3 @@ export function withFieldsOf(scenario: Scenario, key: string): Scenario {
 /** Whether the history leaves several missed runs that the task wants to send. */
 export const catchesUp = (scenario: Scenario): boolean =>
   usesField(scenario, 'misfire', 'all') && hasStep(scenario, 'downtime', 'cluster-pause', 'job-pause');
-
-/** The manual leaves open which of the missed runs survives the overlap policy, and how the others end. */
-export const hasOverlappingMisfires = (scenario: Scenario): boolean =>
-  catchesUp(scenario) && usesField(scenario, 'overlap');

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts, collectFacts, type Fact, isReplacedMisfire } from '../facts.ts';
+import { assertSameFacts, collectFacts, type Fact } from '../facts.ts';
 import type { Law } from '../law.ts';
 import type { Play } from '../play.ts';
 import { hasStep, type Key, PLAIN_TASK, type Scenario, usesField, withoutFields, withoutSteps } from '../scenario.ts';
@@ -117,12 +117,7 @@ const trialApart: Law<TrialChoice> = {
     const isRetainedLonger = ({ kind, key }: Fact): boolean =>
       isExcused('retentionInBackground', kind === 'report' && hasStep(trial.scenario, 'retry')) &&
       !withoutTrials.some((fact) => fact.kind === 'state' && fact.key === key);
-    const isReplaced = isReplacedMisfire(trial.scenario);
-    assertSameFacts(
-      select(withoutTrials),
-      select(withTrials),
-      (fact, all) => isRetainedLonger(fact) || isReplaced(fact, all),
-    );
+    assertSameFacts(select(withoutTrials), select(withTrials), isRetainedLonger);
   },
 };
 

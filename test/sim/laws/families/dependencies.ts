@@ -18,7 +18,6 @@ import { assertAccepted, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
 import {
   catchesUp,
-  hasOverlappingMisfires,
   hasStep,
   PLAIN_TASK,
   type Scenario,
@@ -91,7 +90,6 @@ const doneUpstream: Law<'once' | 'daily'> = {
   choices: fc.constantFrom('once', 'daily'),
   narrow: (scenario) => withoutStepsOnBacklog(withoutBackfills(scenario)),
   async check(trial, frequency) {
-    trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
     trial.excuseIf('deadlineOfEachMissedRun', catchesUp(trial.scenario) && usesField(trial.scenario, 'start_within'));
     const start = new Date(trial.scenario.startDate);
     const days = frequency === 'daily' ? '* *' : `${start.getUTCDate()} ${start.getUTCMonth() + 1}`;
@@ -143,7 +141,6 @@ const inheritedTwin: Law = {
   narrow: toTwins,
   async check(trial) {
     const { scenario } = trial;
-    trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(scenario));
     // A blocked run counts towards `max_runs` while it waits, and for good if it gives up.
     trial.excuseIf('skippedUpstreamBlocks', mayBeBlocked(scenario) && usesField(scenario, 'max_runs'));
     const alone = await trial.observe({ define: (task) => omitFields(task, ['after']) });

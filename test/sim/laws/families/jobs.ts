@@ -5,15 +5,7 @@
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts, failsUnderLimit } from '../facts.ts';
 import type { Law } from '../law.ts';
-import {
-  hasOverlappingMisfires,
-  hasStep,
-  type Scenario,
-  type Step,
-  type TaskPlan,
-  withoutFields,
-  withoutSteps,
-} from '../scenario.ts';
+import { hasStep, type Scenario, type Step, type TaskPlan, withoutFields, withoutSteps } from '../scenario.ts';
 import type { Behaviour } from '../world/targets.ts';
 
 /** The fields that only jobs have, or only callbacks. A job's `name` is its type. */
@@ -56,7 +48,6 @@ const jobLikeCallback: Law = {
     return { ...scenario, a: toCallback(a), b: b && toCallback(b), steps: steps.map(toSharedStep) };
   },
   async check(trial) {
-    trial.excuseIf('skippedOrCancelled', hasOverlappingMisfires(trial.scenario));
     const asCallbacks = await trial.observe({});
     // No worker is connected just after a start, so a retry from before the downtime waits for a target that is down.
     const hasFailed = asCallbacks.some(({ kind, text }) => kind === 'call' && text.endsWith(': 500'));

@@ -5,7 +5,6 @@
 import fc from 'fast-check';
 import { DAY_MS } from '../../../../src/lib/base/time-units.ts';
 import { isExcused } from '../exceptions.ts';
-import { isReplacedMisfire } from '../facts.ts';
 import { anyNeutralField, type Fields, omitFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law, namesOf } from '../law.ts';
 import { INTERRUPTION_FACTOR, type Play, type Variation } from '../play.ts';
@@ -66,7 +65,7 @@ const neutralSetting: Law<{ fields: readonly Fields[]; setting: keyof typeof CLU
       ...omitFields(neutral, [...used, ...listUnsuitableFields(scenario, definition, key)]),
       ...definition,
     });
-    await trial.assertNoEffect({ ...CLUSTER_SETTINGS[setting], define }, isReplacedMisfire(scenario));
+    await trial.assertNoEffect({ ...CLUSTER_SETTINGS[setting], define });
   },
 };
 
@@ -95,7 +94,7 @@ function takeStepsWithin({ cadence, steps }: Scenario, durationMs: number): read
 const unreachedLimit: Law<keyof typeof UNREACHED_LIMITS> = {
   choices: fc.constantFrom(...namesOf(UNREACHED_LIMITS)),
   narrow: (scenario) => ({ ...scenario, steps: takeStepsWithin(scenario, LONGEST_SCENARIO_MS) }),
-  check: (trial, limit) => trial.assertNoEffect(UNREACHED_LIMITS[limit], isReplacedMisfire(trial.scenario)),
+  check: (trial, limit) => trial.assertNoEffect(UNREACHED_LIMITS[limit]),
 };
 
 export const SETTING_LAWS = { repeatable, 'neutral-setting': neutralSetting, 'unreached-limit': unreachedLimit };

@@ -282,7 +282,9 @@ export class ReleaseChecker extends InvariantChecker {
     // A backfill run takes turns with the scheduled ones, so it also waits for one that is released and has not started.
     const hasReleasedRun = listRuns(task).some((one) => isOpen(one) && one.state !== 'gated');
     const isBehind = run.trigger === 'schedule' ? isBusy(task) : hasReleasedRun;
-    const isHeld = isBehind && takesTurns(wait);
+    const hasEarlierRun = listScheduledRuns(task).some((one) => isOpen(one) && one.dueAtMs < run.dueAtMs);
+    const keepsOrder = run.trigger === 'schedule' && queuesAll(task) && hasEarlierRun;
+    const isHeld = (isBehind && takesTurns(wait)) || keepsOrder;
     if (standings.every((one) => one === 'succeeded') && !isHeld)
       return { rule: 'Satisfied Is Released', text: `${label} has all its successes, and still waits` };
     if (standings.includes('missing'))
@@ -300,9 +302,14 @@ const isRelease = (event: TaskEvent): event is UpstreamChecked =>
 const isUnstarted = ({ trigger, state, hasAttempt, isRevived }: ModelRun): boolean =>
   trigger === 'schedule' && state === 'queued' && !hasAttempt && !isRevived;
 
+/** Such a task sends every run, in order. */
+const queuesAll = ({ definition }: ModelTask): boolean =>
+  definition.overlap === 'queue' && definition.misfire === 'all';
+
 /** Whether the release of a later run at `atMs` skips this one, if it has not started. */
 function isSupersedable({ task, run }: Wait, atMs: number): boolean {
   const { overlap, misfire, limit } = task.definition;
+  if (queuesAll(task)) return false;
   const waitedMs = atMs - (run.readyAtMs ?? atMs);
   return overlap !== 'allow' || (misfire !== 'all' && waitedMs > (limit === undefined ? QUEUED_LATE_MS : LATE_MS));
 }
