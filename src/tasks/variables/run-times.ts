@@ -7,32 +7,22 @@ import type { TaskDefinition } from '../task.ts';
 import { lastNominalMs } from '../upstream/nominal-times.ts';
 import { findPreviousReference } from './references.ts';
 
-/** The feature level from which every member stores `gapDelayMs`. A gate keeps `run.previous` from lower ones. */
-const GAP_DELAY_LEVEL = 20;
-
 type RecurringSchedule = Exclude<Schedule, { kind: 'once' }>;
 
-interface RunTimesContext {
-  readonly planner: SchedulePlanner;
-  /** The cluster's feature level. It is absent if the claim sends nothing. */
-  readonly level?: number | undefined;
-}
-
-export function planRunTimes(definition: TaskDefinition, nominalMs: number, context: RunTimesContext): RunTimes {
-  const { planner, level = 0 } = context;
+export function planRunTimes(definition: TaskDefinition, nominalMs: number, planner: SchedulePlanner): RunTimes {
   const { schedule, variables } = definition;
   if (variables === undefined) return {};
-  const gapDelayMs = level < GAP_DELAY_LEVEL ? 0 : planner.gapDelayMs(schedule, nominalMs);
+  const gapDelayMs = planner.gapDelayMs(schedule, nominalMs);
   return { ...(gapDelayMs > 0 && { gapDelayMs }), ...planPrevious(definition, nominalMs, planner) };
 }
 
 /** Returns the times that a claim adds to an existing run. It changes no value that the run may have sent. */
-export function planMissingRunTimes(definition: TaskDefinition, run: Execution, context: RunTimesContext): RunTimes {
+export function planMissingRunTimes(definition: TaskDefinition, run: Execution, planner: SchedulePlanner): RunTimes {
   if (run.previous !== undefined) return {};
   const mayHaveSentValues = run.zone !== undefined && run.attempts.length > 0;
   return mayHaveSentValues || run.trigger === 'manual'
-    ? planPrevious(definition, nominalMsOf(run), context.planner)
-    : planRunTimes(definition, nominalMsOf(run), context);
+    ? planPrevious(definition, nominalMsOf(run), planner)
+    : planRunTimes(definition, nominalMsOf(run), planner);
 }
 
 /** Only a callback that uses `run.previous` pays for the search. */

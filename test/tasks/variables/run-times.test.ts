@@ -4,22 +4,25 @@ import { schedulePlanner as planner } from '../../../src/node/scheduler/schedule
 import { ENTRY_VERSION, OLDEST_RUNNING_LEVEL } from '../../../src/tasks/log/entry-version.ts';
 import type { TaskDefinition } from '../../../src/tasks/task.ts';
 import { planRunTimes } from '../../../src/tasks/variables/run-times.ts';
+import { Scenario } from '../scenario.ts';
 
 const GAP_END_MS = Date.parse('2027-03-28T01:00:00Z');
 
-function plan(format: string, level = ENTRY_VERSION) {
+function plan(format: string) {
   const parsed = planner.parse(format, { timezone: 'Europe/Berlin', dst: 'once', nowMs: 0, seed: '' });
   assert.ok(parsed.ok);
   const callback = { url: `https://shop.example/\${run.hour}` };
-  return planRunTimes({ schedule: parsed.value, variables: 'url', callback } as TaskDefinition, GAP_END_MS, {
-    planner,
-    level,
-  });
+  return planRunTimes({ schedule: parsed.value, variables: 'url', callback } as TaskDefinition, GAP_END_MS, planner);
 }
 
-test('a claim has no delay that a member of the previous release would drop', () => {
-  assert.deepEqual(plan('30 2 * * *'), { gapDelayMs: 1_800_000 });
-  assert.deepEqual(plan('30 2 * * *', OLDEST_RUNNING_LEVEL), {});
+test('a run stores the delay of a skipped time, unless a member of the previous release would drop it', () => {
+  const readDelay = (version: number) => {
+    const given = new Scenario().at(GAP_END_MS - 60_000);
+    given.version = version;
+    given.create({ schedule: '30 2 * * *', timezone: 'Europe/Berlin', variables: 'url' }).at(GAP_END_MS).claim();
+    return given.run(1).gapDelayMs;
+  };
+  assert.deepEqual([readDelay(ENTRY_VERSION), readDelay(OLDEST_RUNNING_LEVEL)], [1_800_000, undefined]);
 });
 
 for (const format of ['0 2,3 * * *', '*/15 * * * *', '@every 1h'])
