@@ -17,6 +17,14 @@ interface PeerVersionFilterOptions {
   readonly events: Pick<ClusterEvents, 'membershipProblemFound'>;
 }
 
+/** The last message of an outdated peer. */
+interface IgnoredMessage {
+  readonly atMs: number;
+  readonly incarnation: number;
+  /** The level that this incarnation has named, if any. */
+  readonly level: number | undefined;
+}
+
 const formatAt = (featureLevel: number): number => selectStoreFormatVersion({ featureLevel });
 const OLDEST_RUNNING_FORMAT = formatAt(OLDEST_RUNNING_LEVEL);
 
@@ -27,16 +35,16 @@ const OLDEST_RUNNING_FORMAT = formatAt(OLDEST_RUNNING_LEVEL);
 export class PeerVersionFilter implements PeerVersions {
   readonly level = ENTRY_VERSION;
   readonly #options: PeerVersionFilterOptions;
-  /** When each outdated peer last sent a message, and the level that it has named, if any. */
-  readonly #ignored = new Map<MemberId, { readonly atMs: number; readonly level: number | undefined }>();
+  readonly #ignored = new Map<MemberId, IgnoredMessage>();
 
   constructor(options: PeerVersionFilterOptions) {
     this.#options = options;
   }
 
-  admit(peer: MemberId, namedLevel: number | undefined): boolean {
+  admit(peer: MemberId, namedLevel: number | undefined, incarnation: number): boolean {
     // An empty node may name its level only in its first requests.
-    const level = namedLevel ?? this.#ignored.get(peer)?.level;
+    const last = this.#ignored.get(peer);
+    const level = namedLevel ?? (last?.incarnation === incarnation ? last?.level : undefined);
     if (this.#isSupported(level)) {
       this.#ignored.delete(peer);
       return true;
@@ -44,7 +52,7 @@ export class PeerVersionFilter implements PeerVersions {
     const { clock, events } = this.#options;
     const nodeId = extractNodeId(peer);
     const isKnown = this.ignoredNodeIds.includes(nodeId);
-    setNewest(this.#ignored, peer, { atMs: clock.monotonicMs(), level }, OUTDATED_PEERS_MAX);
+    setNewest(this.#ignored, peer, { atMs: clock.monotonicMs(), incarnation, level }, OUTDATED_PEERS_MAX);
     if (!isKnown) events.membershipProblemFound(this.#describe([nodeId]));
     return false;
   }

@@ -71,6 +71,12 @@ test('an outdated node that has named its level stays ignored when it asks to jo
   );
 });
 
+test('a node that restarts is not judged by the level that it named before', () => {
+  const { filter } = createFilter(OLDEST_RUNNING_LEVEL);
+  filter.admit('n4/i1', OUTDATED_LEVEL, 1);
+  assert.deepEqual([filter.admit('n4/i1', undefined, 1), filter.admit('n4/i1', undefined, 2)], [false, true]);
+});
+
 test('a peer of the previous release is not named once an empty node knows the level of its cluster', () => {
   const directory = { format: 1 };
   const events = { membershipProblemFound() {} };
