@@ -62,6 +62,8 @@ test('the service next to an imported timer must be UTF-8 too', async (t) => {
 });
 
 test('a line of a CronJob that looks like a comment must be UTF-8, because it can be part of a command', async (t) => {
-  const manifest = writeFile(t, 'kind: CronJob\nargs:\n- |\n  #büro\n', 'latin1');
-  assert.match(JSON.stringify(await readImportSources([manifest], {})), /file:4: this is not UTF-8/);
+  for (const kind of ['CronJob', 'CronJobList']) {
+    const manifest = writeFile(t, `kind: ${kind}\nargs:\n- |\n  #büro\n`, 'latin1');
+    assert.match(JSON.stringify(await readImportSources([manifest], {})), /file:4: this is not UTF-8/);
+  }
 });

@@ -34,7 +34,7 @@ const FILE_BYTES_MAX = 64 * 1_024 * 1_024;
  * part of a command.
  */
 const stripComments = (text: string): string =>
-  /\bkind["']? *: *["']?CronJob\b/.test(text) ? text : text.replace(/^[ \t]*[#;].*/gm, '');
+  /\bkind["']? *: *["']?CronJob/.test(text) ? text : text.replace(/^[ \t]*[#;].*/gm, '');
 
 /**
  * Reads and parses all files before anything is created. A systemd service is not a source of its own: it supplies
