@@ -57,8 +57,9 @@ export function modelSentRuns(
         continue;
       }
       if ((isExcluded && missed.length > 0) || (isOpen && overlap === 'queue')) return;
-      const kept = misfire === 'all' ? (misfireMax ?? 100) : 1;
-      const next = overlap === 'queue' ? waiting.at(-1) : (missed.slice(-kept)[0] ?? waiting[0]);
+      const wantsAll = misfire === 'all' && overlap !== 'skip' && overlap !== 'replace';
+      const kept = wantsAll ? (misfireMax ?? 100) : 1;
+      const next = overlap === 'queue' && !wantsAll ? waiting.at(-1) : (missed.slice(-kept)[0] ?? waiting[0]);
       takenThroughMs = next ?? nowMs;
       sent.add(takenThroughMs);
       openUntilMs = trueMs + responseTimeMs;
