@@ -234,7 +234,7 @@ describe('the debugger on a three-node cluster', () => {
       async () => (await readRun()).state === 'succeeded',
       () => 'run 1 has not succeeded',
     );
-    await page.goto(`${url}/debug#task=${taskId}&run=1`);
+    await page.goto(`${url}/debug#actor=run:${taskId}/1`);
     await page.locator('[data-state="succeeded"][data-highlighted="true"]').waitFor();
 
     await page.goto(`${url}/debug#from=2020-01-01T00:00:00Z&to=2020-01-01T00:01:00Z`);

@@ -7,14 +7,18 @@ import { READY_TIMEOUT_MS, restartWithVersion, retryOperation, type UpgradeOptio
 
 const EMPTY_NODE_PROBLEM = /the older xcron on n\d.* Upgrade the cluster first/;
 
-/** Waits until `xcron cluster status` shows the problem on one of the machines. */
-export async function waitForIgnoredPeer(machines: readonly Machine[], problem: RegExp): Promise<void> {
+/** Waits until `xcron cluster status` shows the problem on one of the machines, or until the peer has exited. */
+export async function waitForIgnoredPeer(
+  machines: readonly Machine[],
+  problem: RegExp,
+  hasExited = () => false,
+): Promise<void> {
   let shown = '';
   await until(
     async () => {
       const results = machines.map(({ node }) => runCliInProcess(['cluster', 'status', '--server', node.url]));
       shown = (await Promise.all(results)).map(({ out, err }) => out + err).join('\n');
-      return problem.test(shown);
+      return problem.test(shown) || hasExited();
     },
     () => `no status matches ${problem}: ${shown}`,
     READY_TIMEOUT_MS,

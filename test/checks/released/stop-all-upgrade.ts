@@ -79,17 +79,18 @@ async function tryRollingUpgrade(cluster: ChaosCluster, { released, current, ent
   await restartWithVersion(follower, released);
 }
 
-/** One old node beside a new majority is named, and takes no write. It may also exit, at the first new entry. */
+/** One old node beside a new majority takes no write. It is named, or exits at the first new entry and says why. */
 async function tryOldMember(cluster: ChaosCluster, old: Machine): Promise<void> {
   const { node } = old;
   const others = cluster.voters.filter((machine) => machine !== old);
   node.start();
-  await waitForIgnoredPeer(others, new RegExp(`the older xcron on ${node.nodeId} .* Start ${node.nodeId} on this`));
+  const problem = new RegExp(`the older xcron on ${node.nodeId} .* Start ${node.nodeId} on this`);
+  await waitForIgnoredPeer(others, problem, () => !node.isRunning);
   const name = 'through the old node';
   assert.notEqual(await createTask(old, { ...YEARLY_TASK, name }), 201);
   assert.equal(await isReady(old), false);
   const { status, logTail } = await node.stop('SIGKILL');
-  assert.ok(status === 74 || status === 'SIGKILL', logTail);
+  assert.ok(status === 'SIGKILL' || /newer xcron/.test(logTail), logTail);
   const listed = await call({ method: 'GET', url: `${others[0]?.node.url}/v1/tasks?name=${encodeURIComponent(name)}` });
   assert.deepEqual(listed.kind === 'answered' && listed.value.items, []);
   assert.deepEqual(await listMembers(others[0]), ['n1', 'n2', 'n3']);
