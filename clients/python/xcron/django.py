@@ -42,7 +42,7 @@ __all__ = ["XcronBackend"]
 _CLIENT_OPTIONS = ("URL", "TOKEN", "NAMESPACE", "TIMEOUT", "PROXY")
 _OPTIONS = ("APP", *_CLIENT_OPTIONS, "ENQUEUE_ON_COMMIT", "TASK_MODULES", "JOB_DEFAULTS", "JOBS")
 # A result ID is the ID of a job, that of a schedule's run, or one that was chosen before the job existed.
-_JOB_OR_RUN_ID = re.compile(r"(?P<job>[0-9]{1,19})(?P<run>-(run-)?[0-9]{1,16})?")
+_JOB_OR_RUN_ID = re.compile(r"(?P<job>[0-9]{1,19})(?P<run>-(run-)?[0-9]{1,25})?")
 _CHOSEN_ID = re.compile(r"(?P<key>(?P<path_hash>[0-9a-f]{10})[0-9a-f]{20})-(?P<queue>.+)")
 # Every other state of a job is READY.
 _STATUSES = {"running": "RUNNING", "succeeded": "SUCCESSFUL", "failed": "FAILED", "cancelled": "FAILED"}

@@ -1,9 +1,8 @@
-import { createBackfillRunEvent } from '../decide/manual-runs.ts';
+import { continueBackfill } from '../decide/backfills.ts';
 import type { DueTimesSkipped, TaskEvent } from '../evolve/event.ts';
 import { describeSkippedRun, toSingleSpan } from '../evolve/evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
 import type { LogDecision } from '../log/entry.ts';
-import { nextBackfillRun } from '../occurrences/backfill.ts';
 import {
   describeSkipped,
   findDueTimeFreedBySkip,
@@ -22,21 +21,27 @@ import { awaitsUpstream, hasEndedBadly, isInherited } from './upstream.ts';
 
 export type Effect = Omit<LogDecision, 'by'>;
 
-/** Skips a scheduled run. A run of a backfill is cancelled, and the backfill continues with its next due time. */
+/** Skips a scheduled run, or cancels that of a trial. */
 export function skipWaitingRun(task: Task, execution: Execution, reason: SkipReason, context: ClaimContext): Effect {
   const { taskId, runCount, definition } = task;
-  const { backfill, scheduledAtMs } = execution;
-  const isNext = { type: 'run-is-next', taskId, run: runCount + 1 } as const;
-  if (backfill === undefined) {
-    // A skipped run does not count towards `max_runs`.
-    const nextAtMs = findDueTimeFreedBySkip(task, execution, context.planner);
-    const requires = definition.maxRuns === undefined ? [] : [isNext];
-    return { requires, events: listEndEvents(task, execution, { reason, ...(nextAtMs !== null && { nextAtMs }) }) };
-  }
-  const next = nextBackfillRun(backfill.left, task, context.planner);
-  const plan = next && { ...backfill, ...next, sinceMs: scheduledAtMs + 1 };
-  const continuation = plan === null ? [] : [createBackfillRunEvent(task, runCount + 1, plan, execution, context)];
-  return { requires: [isNext], events: [...continuation, ...listEndEvents(task, execution, { reason })] };
+  // A skipped run does not count towards `max_runs`.
+  const nextAtMs = findDueTimeFreedBySkip(task, execution, context.planner);
+  return {
+    requires: definition.maxRuns === undefined ? [] : [{ type: 'run-is-next', taskId, run: runCount + 1 }],
+    events: listEndEvents(task, execution, { reason, ...(nextAtMs !== null && { nextAtMs }) }),
+  };
+}
+
+/**
+ * Cancels a blocked run of a backfill, which continues with its next due time. A blocked repetition leaves its time
+ * missed, so that a repair completes it. If its upstream repetition was only taken back, so is this one.
+ */
+export function skipBackfillRun(task: Task, { run, isTakenBack }: CheckedRun, { planner }: ClaimContext): Effect {
+  const { taskId, runCount } = task;
+  const next = continueBackfill(task, run, planner);
+  const withdrawn = { type: 'ExecutionsWithdrawn', taskId, runs: [run.run], takenThroughMs: null } as const;
+  const ended = run.repetition === undefined || isTakenBack ? withdrawn : ({ ...withdrawn, isBlocked: true } as const);
+  return { requires: [{ type: 'run-is-next', taskId, run: runCount + 1 }], events: next ? [next, ended] : [ended] };
 }
 
 /**

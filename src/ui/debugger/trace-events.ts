@@ -112,7 +112,7 @@ const EVENTS_BY_STATE: Readonly<Record<string, string>> = { completed: 'FINISH',
 function concernsRun(event: FoldedEvent['event'], run: number): boolean {
   // The entry that releases one run can withdraw others.
   if (event.type === 'ExecutionsWithdrawn') return event.runs.includes(run);
-  if (event.type === 'ExecutionRequested' && event.replaces?.includes(run)) return true;
+  if ('replaces' in event && event.replaces?.includes(run)) return true;
   return !('run' in event) || event.run === run;
 }
 
@@ -139,7 +139,7 @@ export function toChangeEvent(
   const detail = describeUpstreamEvent(named);
   const from = before?.state ?? (kind === 'execution' ? 'due' : null);
   const to = after?.state ?? null;
-  const isRepair = type === 'ExecutionRequested' && from === 'failed';
+  const isRepair = from === 'failed' && to === 'cancelled';
   return {
     lineIndex,
     at,

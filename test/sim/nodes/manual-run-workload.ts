@@ -2,7 +2,8 @@ import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts
 import type { Random } from '../../../src/sim/random.ts';
 import type { ChangeCommand } from '../../../src/tasks/decide/command.ts';
 import type { Execution } from '../../../src/tasks/execution.ts';
-import { findLastReplanMs, scanBackfillDueTimes } from '../../../src/tasks/occurrences/backfill.ts';
+import { findLastReplanMs } from '../../../src/tasks/occurrences/backfill.ts';
+import { scanBackfillDueTimes } from '../../../src/tasks/occurrences/backfill-times.ts';
 import type { Task } from '../../../src/tasks/task.ts';
 import type { NodeWorld } from './node-world.ts';
 import { type RandomActor, startRandomActor } from './random-actor.ts';

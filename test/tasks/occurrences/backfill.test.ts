@@ -3,11 +3,8 @@ import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../../src/tasks/decide/decide.ts';
 import { BACKFILLS_MAX } from '../../../src/tasks/limits.ts';
-import {
-  type BackfillRequest,
-  findLastReplanMs,
-  scanBackfillDueTimes,
-} from '../../../src/tasks/occurrences/backfill.ts';
+import { findLastReplanMs } from '../../../src/tasks/occurrences/backfill.ts';
+import { type BackfillRequest, scanBackfillDueTimes } from '../../../src/tasks/occurrences/backfill-times.ts';
 import { decideExpiry } from '../../../src/tasks/runs/expiry.ts';
 import type { DueSpan } from '../../../src/tasks/task.ts';
 import { responseOutcome, Scenario, START_MS } from '../scenario.ts';

@@ -1,7 +1,7 @@
 import { isInScope, pickAccessScope } from '../../../tasks/access/access-scope.ts';
 import type { AccessScope } from '../../../tasks/decide/command.ts';
-import type { Execution } from '../../../tasks/execution.ts';
-import type { DueSpan, Task, TaskId } from '../../../tasks/task.ts';
+import type { BackfillSpan, Execution } from '../../../tasks/execution.ts';
+import type { Task, TaskId } from '../../../tasks/task.ts';
 import {
   assumeSuccesses,
   type BackfillForecast,
@@ -22,7 +22,7 @@ interface TrialParams extends AccessScope {
 
 interface BackfillParams extends AccessScope {
   /** The due times of each task, upstream tasks first. */
-  readonly backfills: readonly { readonly taskId: TaskId; readonly spans: readonly DueSpan[] }[];
+  readonly backfills: readonly { readonly taskId: TaskId; readonly spans: readonly BackfillSpan[] }[];
 }
 
 /** The runs that are checked in one turn. */

@@ -183,7 +183,7 @@ export function explainTransition(
 ): Explanation {
   if (attempt === undefined) {
     if (event === 'REQUEST') return explain('A client requested the run, which then waited for its first attempt.');
-    if (event === 'REPAIR') return explain('A repair of the chain replaced the run, so it cannot be retried.');
+    if (event === 'REPAIR') return explain('A backfill of its due time replaced the run, so it cannot be retried.');
     if (event === 'REVIVE') return explain('A client retried the run, which reset its failure count.');
     return explain(event === 'FALL_DUE' ? 'The run became due.' : `The run ended as ${to}.`);
   }

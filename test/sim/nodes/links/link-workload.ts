@@ -1,6 +1,7 @@
 import type { Random } from '../../../../src/sim/random.ts';
 import type { Command, PutTask, TaskChanges } from '../../../../src/tasks/decide/command.ts';
-import { findLastReplanMs, scanBackfillDueTimes } from '../../../../src/tasks/occurrences/backfill.ts';
+import { findLastReplanMs } from '../../../../src/tasks/occurrences/backfill.ts';
+import { scanBackfillDueTimes } from '../../../../src/tasks/occurrences/backfill-times.ts';
 import type { NodeWorld } from '../node-world.ts';
 import { buildCreateTask } from '../random-actor.ts';
 import type { ResponseKind } from '../simulated-target.ts';

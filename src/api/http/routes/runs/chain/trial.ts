@@ -48,7 +48,7 @@ export async function previewTrial(first: TaskSummary, context: ApiContext): Pro
 }
 
 async function selectTrialSteps(first: TaskSummary, { node, clock }: ApiContext): Promise<StepSelection | ApiError> {
-  const steps = await readRequestedSteps(first, node);
+  const steps = await readRequestedSteps(first, node, 'trial');
   if ('failed' in steps) return steps;
   const forecast = await node.read('trialForecast', { taskIds: steps.map(({ task }) => task.taskId) }, STALE);
   if (!forecast.ok) return unavailableError(forecast.reason, forecast.retryAfterMs);

@@ -1,5 +1,5 @@
 /**
- * Did an upstream occurrence succeed, if its run is deleted and the ledger has only counts for its day?
+ * Did an occurrence succeed, if its run is deleted and the ledger has only counts for its day?
  *
  * Suppose that the ledger counts 207 successes and 27 failures between 00:05 and 19:30, when the schedule had 234
  * occurrences. Retention deletes successful runs early, but keeps dead letters. If all 27 are retained, every other
@@ -10,16 +10,18 @@ import { DAY_MS } from '../../lib/base/time-units.ts';
 import type { OccurrenceSpan } from '../../schedule/types.ts';
 import { outcomeOfRun, toSingleSpan } from '../evolve/evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
-import { clipSpan, type LedgerSpan } from '../ledger/ledger.ts';
-import { overlaps, takeContiguousRuns } from '../occurrences/backfill.ts';
-import type { SchedulePlanner } from '../occurrences/due-times.ts';
-import { nextNominalMs } from './nominal-times.ts';
-import type { UpstreamFacts } from './upstream.ts';
+import { clipSpan } from '../ledger/ledger.ts';
+import type { OutcomeSpan } from '../ledger/ledger-history.ts';
+import { nextNominalMs } from '../upstream/nominal-times.ts';
+import { overlaps } from './due-spans.ts';
+import type { SchedulePlanner } from './due-times.ts';
+import { isRetained } from './retained-history.ts';
+import type { TimeFacts } from './time-status.ts';
 
 /** `unknown` means that some occurrences around this one have succeeded, and nothing shows which. */
 type CountedOutcome = 'succeeded' | 'not_succeeded' | 'unknown';
 
-export function readCountedOutcome(nominalMs: number, facts: UpstreamFacts, planner: SchedulePlanner): CountedOutcome {
+export function readCountedOutcome(nominalMs: number, facts: TimeFacts, planner: SchedulePlanner): CountedOutcome {
   const outcomes = facts.spans
     .filter((span) => span.isApproximate && span.outcome === 'succeeded' && overlaps(nominalMs)(span))
     .map((successes) => readSuccesses(successes, nominalMs, facts, planner));
@@ -29,9 +31,9 @@ export function readCountedOutcome(nominalMs: number, facts: UpstreamFacts, plan
 
 /** The ledger counts first outcomes and repeats separately, so `successes` is compared with its own kind only. */
 function readSuccesses(
-  successes: LedgerSpan,
+  successes: OutcomeSpan,
   nominalMs: number,
-  facts: UpstreamFacts,
+  facts: TimeFacts,
   planner: SchedulePlanner,
 ): CountedOutcome {
   const { task } = facts;
@@ -44,7 +46,9 @@ function readSuccesses(
   const hasOtherOutcome =
     runs.some((run) => nominalMsOf(run) === nominalMs) ||
     others.some((span) => !span.isApproximate && clipSpan(span, nominalMs, nominalMs + 1).length > 0);
-  const hadNoRun = isRepeat ? !wasBackfilled(nominalMs, facts, planner) : isRetained(nominalMs, facts);
+  const dueAtMs = planner.firstFireFromNominalMs(task.definition.schedule, nominalMs) ?? nominalMs;
+  const wasBackfilled = dueAtMs >= (task.backfilledExactFromMs ?? 0) && task.backfilled?.some(overlaps(dueAtMs));
+  const hadNoRun = isRepeat ? !wasBackfilled : isRetained(dueAtMs, facts);
   if (hasOtherOutcome || hadNoRun) return 'not_succeeded';
   // Today's schedule does not show which times an earlier one had.
   if ((task.ledger?.changedAtMs ?? 0) > fromMs) return 'unknown';
@@ -57,11 +61,11 @@ function readSuccesses(
 
 /** Whether the day has no time without an outcome, as it has if the task's `ends_at` or `except` was lifted later. */
 function countsEveryOccurrence(
-  successes: LedgerSpan,
-  { task, spans, runs }: UpstreamFacts,
+  successes: OutcomeSpan,
+  { task, spans, runs }: TimeFacts,
   planner: SchedulePlanner,
 ): boolean {
-  const dayOf = ({ fromMs }: LedgerSpan): number => Math.floor(fromMs / DAY_MS);
+  const dayOf = ({ fromMs }: OutcomeSpan): number => Math.floor(fromMs / DAY_MS);
   const counted = spans.filter((span) => span.isApproximate && dayOf(span) === dayOf(successes));
   const fromMs = Math.min(...counted.map((span) => span.fromMs));
   const throughMs = Math.max(...counted.map((span) => span.throughMs));
@@ -75,16 +79,7 @@ function countsEveryOccurrence(
   return sumCounts([...spans, ...open]) === sumCounts(planner.listOccurrences(schedule, firstDueMs, lastDueMs));
 }
 
-/** Whether every run since this time is retained, so that an occurrence without a run had none. */
-export const isRetained = (nominalMs: number, { runs }: Pick<UpstreamFacts, 'runs'>): boolean =>
-  takeContiguousRuns(runs).some((run) => run.trigger === 'schedule' && nominalMsOf(run) < nominalMs);
-
-function wasBackfilled(nominalMs: number, { task }: UpstreamFacts, planner: SchedulePlanner): boolean {
-  const dueAtMs = planner.firstFireFromNominalMs(task.definition.schedule, nominalMs) ?? nominalMs;
-  return dueAtMs >= (task.backfilledExactFromMs ?? 0) && task.backfilled?.some(overlaps(dueAtMs)) === true;
-}
-
-function hasAllDeadLetters(span: LedgerSpan, runs: readonly Execution[]): boolean {
+function hasAllDeadLetters(span: OutcomeSpan, runs: readonly Execution[]): boolean {
   const isCounted = (run: Execution): boolean =>
     isDeadLetter(run) && outcomeOfRun(run) === span.outcome && overlaps(nominalMsOf(run))(span);
   return runs.filter(isCounted).length >= span.count;
