@@ -63,7 +63,7 @@ describe('a repair', () => {
       ],
     );
     assert.deepEqual(await Array.fromAsync(client().failures()), []);
-    for (const run of all.slice(0, 2)) await assert.rejects(client().retry(run), /replaced by the repair/);
+    for (const run of all.slice(0, 2)) await assert.rejects(client().retry(run), /replaced by a backfill/);
     await advance('01T12:04');
     assert.deepEqual(takeCalls(), []);
     assert.deepEqual((await client().health()).incidents, []);

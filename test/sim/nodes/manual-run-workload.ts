@@ -78,7 +78,7 @@ export class ManualRunWorkload {
     const { nowMs } = this.#world;
     const fromMs = Math.round(nowMs - this.#random.next() * RANGE_MS_MAX);
     const range = { fromMs, toMs: nowMs, again: false };
-    const context = { nowMs, planner: schedulePlanner, limit: LIMIT };
+    const context = { nowMs, planner: schedulePlanner, limit: LIMIT, history: { sinceMs: Infinity, spans: [] } };
     const { spans, count } = scanBackfillDueTimes(task, this.#recentExecutions(task), range, context);
     if (count === 0) return null;
     const resolved = { spans, replannedAtMs: findLastReplanMs(task), scannedVersion: task.version };

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../../src/tasks/decide/decide.ts';
+import { listLedgerPageKeys } from '../../../src/tasks/ledger/ledger.ts';
+import { buildOccurrenceHistory } from '../../../src/tasks/ledger/ledger-history.ts';
 import { BACKFILLS_MAX } from '../../../src/tasks/limits.ts';
 import { findLastReplanMs } from '../../../src/tasks/occurrences/backfill.ts';
 import { type BackfillRequest, scanBackfillDueTimes } from '../../../src/tasks/occurrences/backfill-times.ts';
@@ -21,7 +23,10 @@ const hourly = (changes = {}) => new Scenario().create({ schedule: '@hourly', ..
 
 function find(given: Scenario, request: BackfillRequest, limit = 1_000) {
   const newest = [...given.state.executions.values()].sort((one, other) => other.run - one.run);
-  return scanBackfillDueTimes(given.task, newest, request, { nowMs: given.nowMs, planner: schedulePlanner, limit });
+  const pages = [...listLedgerPageKeys(given.task)].flatMap((key) => given.state.key(key) ?? []);
+  const context = { nowMs: given.nowMs, planner: schedulePlanner };
+  const history = buildOccurrenceHistory(given.task, pages, given.openRuns, context);
+  return scanBackfillDueTimes(given.task, newest, request, { ...context, limit, history });
 }
 
 const commandOf = ({ task }: Scenario, { fromMs, again }: BackfillRequest, spans: readonly DueSpan[]) =>
@@ -190,16 +195,6 @@ describe('backfill runs', () => {
       endAll(given);
       assert.deepEqual(startRuns(given), [-2], overlap);
     }
-  });
-
-  test('with overlap replace, a due run cancels the active backfill run and the backfill continues', () => {
-    const given = hourly({ overlap: 'replace' });
-    backfill(given, range(-3, 0));
-    startRuns(given);
-    given.after(HOUR_MS).claim();
-    assert.equal(given.run(1).state, 'cancelled');
-    endAll(given);
-    assert.deepEqual(startRuns(given), [-2]);
   });
 
   test('multiple backfills run in due time order', () => {

@@ -42,7 +42,7 @@ test('a repair and its dry run request only what can start, and name the rest', 
   }
 });
 
-test('a repair leaves out only the blocked times of a step, and a plain backfill warns of them', async (t) => {
+test('a backfill leaves out only the blocked times of a step, and warns of them', async (t) => {
   const { put, statuses, advance, repair, settle, takeCalls, urlOf } = await startChains(t);
   await put('dump', { schedule: NIGHTLY });
   for (const [day, status] of [204, 500, 204].entries()) {
@@ -52,8 +52,8 @@ test('a repair leaves out only the blocked times of a step, and a plain backfill
   await put('upload', { after: ['dump'] });
   takeCalls();
   const plain = await send(`${urlOf('upload')}/backfill`, { from: '2027-03-01', dry_run: true });
-  assert.equal(plain.json.matched, 3);
-  assert.match(plain.json.warnings[0], /^1 of the runs of upload will be cancelled, because no success of dump/);
+  assert.equal(plain.json.matched, 2);
+  assert.match(plain.json.warnings[0], /^1 of the runs of upload cannot start, because no success of dump/);
   assert.deepEqual([plain.json.steps, plain.json.left_out], [undefined, undefined]);
   const repaired = await repair('upload');
   assert.deepEqual([repaired.json.done, repaired.json.left_out], [2, []]);
@@ -81,7 +81,7 @@ test('a repair replaces every dead letter of its times, also behind the newest p
   assert.deepEqual(oldest, ['cancelled true', 'failed undefined', 'cancelled true']);
 });
 
-test('a repair is refused with `again`, a stale If-Match, too many due times, or across a schedule change', async (t) => {
+test('a repair is refused with a stale If-Match, too many due times, or across a schedule change', async (t) => {
   const { put, client, statuses, advance, repair, settle, takeCalls, urlOf } = await startChains(t);
   await put('dump', { schedule: NIGHTLY });
   await put('upload', { after: ['dump'], schedule: '0 4 * * *' });
@@ -92,7 +92,6 @@ test('a repair is refused with `again`, a stale If-Match, too many due times, or
   const stale = await readTag();
   await client().update({ key: 'dump' }, { name: 'Dump' });
   for (const dry_run of [true, false]) {
-    assertRefused(await repair('dump', { dry_run, again: true }), 'validation_failed', /"\/again"/);
     assertRefused(await repair('dump', { dry_run }, stale), 'version_mismatch', /version/);
     assertRefused(await repair('dump', { dry_run, limit: 5 }), 'validation_failed', /too many due times/);
     assertRefused(await repair('dump', { dry_run, from: '2025-10-01' }), 'validation_failed', /too many due times/);
