@@ -40,7 +40,7 @@ type Execution struct {
 	CancelledBy string `json:"cancelled_by,omitempty"`
 	// "failed" or "missed", if the next run ended the retries of this one. Also "failed" if Repaired is true.
 	CountsAs string `json:"counts_as,omitempty"`
-	// Whether the run was a dead letter, and the repair of a chain has replaced it.
+	// Whether the run was a dead letter, and a backfill has replaced it.
 	Repaired bool `json:"repaired,omitempty"`
 	// What the run waits or has waited for. Only for a task with After, and not for a manual run.
 	Upstream []UpstreamRun `json:"upstream,omitempty"`
