@@ -116,16 +116,21 @@ test('a backfill whose blocked times split it into too many spans continues in a
 
 describe('with overlap: replace', () => {
   test('a repair of two nights sends both', async (t) => {
-    const { putChain, advance, backfill, settle, statuses, states } = await startRepairs(t);
-    const replace = { overlap: 'replace' };
-    await putChain(replace, replace, replace);
+    const { put, advance, backfill, settle, statuses, states, slowDown, finish } = await startRepairs(t);
+    await put('dump', { schedule: NIGHTLY });
+    await put('upload', { after: ['dump'], overlap: 'replace' });
     statuses.dump = 500;
     await advance('02T12:00');
     statuses.dump = 204;
+    await Promise.all(['dump', 'upload'].map(slowDown));
     await backfill('dump', { from: '2027-03-01', chain: true, failed: true });
     await settle();
-    for (const key of ['dump', 'upload', 'prune'])
-      assert.equal((await states(key)).filter((state) => state === 'succeeded').length, 2, key);
+    // The second night's upload becomes ready while that of the first is in flight.
+    for (const call of ['dump 01T02:00', 'dump 02T02:00', 'upload 01T02:00', 'upload 02T02:00']) {
+      await finish(call);
+      await settle();
+    }
+    assert.deepEqual(await states('upload'), ['skipped', 'succeeded', 'succeeded']);
   });
 
   for (const after of [undefined, ['tick']]) {
@@ -143,7 +148,7 @@ describe('with overlap: replace', () => {
       const { advance, takeOwnCalls, finish, states, settle } = await startBackfill(t, 202, { completion: 'report' });
       await advance('01T00:13');
       assert.deepEqual(takeOwnCalls(), ['sync 01T00:05']);
-      await finish('sync');
+      await finish('sync 01T00:05');
       assert.deepEqual(await settle(), ['sync 01T00:10']);
       assert.deepEqual(await states('sync'), ['succeeded', 'running']);
     });

@@ -37,8 +37,8 @@ export async function startRepairs(t: TestContext, startsAt?: string) {
     listDeadLetters: async () => (await Array.fromAsync(client().failures())).map(({ execution }) => execution),
     /** From now on, the task's runs stay in flight until `finish`. */
     slowDown: (key: string) => client().update({ key }, { completion: 'report' }),
-    finish(key: string) {
-      const { headers } = target.received.findLast(({ path }) => path === `/${key}`);
+    finish(call: string) {
+      const { headers } = target.received.findLast((one) => one.headers['webhook-id'] === ids[call].at(-1));
       return client().report(
         { id: headers['webhook-id'], token: headers['xcron-report-token'] },
         { status: 'succeeded' },

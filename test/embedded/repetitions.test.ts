@@ -95,7 +95,7 @@ test('stopping the repetition of the first step takes back those of the later st
   await backfill('dump', { ...REPEAT, to: undefined });
   assert.deepEqual(await settle(), ['dump 01T02:00']);
   await client().stopBackfill({ key: 'dump' });
-  await finish('dump');
+  await finish('dump 01T02:00');
   assert.deepEqual(await settle(), ['upload 01T02:00', 'prune 01T02:00']);
   assert.equal((await backfill('dump', REPAIR)).runs, 0);
 });
@@ -129,15 +129,15 @@ describe('the repetition of a chain', () => {
 });
 
 test('an unknown run needs again, also after it is discarded', async (t) => {
-  const { putChain, advance, backfill, settle, client, finish, states, takeCalls } = await startRepairs(t);
+  const { putChain, advance, backfill, settle, client, finish, runs, states, takeCalls } = await startRepairs(t);
   await putChain({}, { delivery: 'at_most_once', completion: 'report' });
   await advance('01T03:00');
   assert.deepEqual(await states('upload'), ['unknown']);
-  await client().discardFailures({ all: true });
+  await client().discard((await runs('upload'))[0]);
   takeCalls();
   assert.equal((await backfill('dump', REPAIR)).runs, 0);
   await backfill('upload', { ...FIRST_NIGHT, again: true });
   assert.deepEqual(await settle(), ['upload 01T02:00']);
-  await finish('upload');
+  await finish('upload 01T02:00');
   assert.deepEqual(await settle(), ['prune 01T02:00']);
 });

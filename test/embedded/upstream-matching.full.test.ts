@@ -106,21 +106,20 @@ describe('an upstream task whose ledger has only counts for a day', () => {
     await put('b', { after: ['a'] });
     await client().backfill({ key: 'b' }, { from: '2027-03-01T02:02:00Z', to: '2027-03-01T02:16:00Z' });
     await advance('01T20:03');
-    assert.deepEqual([takeCalls(), await states('b')], [[], ['failed', 'failed', 'failed']]);
+    assert.deepEqual([takeCalls(), await states('b')], [[], []]);
   });
 
-  test('fails the runs of a backfill and alerts if the failures are no longer known', async (t) => {
-    const { put, client, advance, takeCalls, alerts, runs } = await startFlakyDay(t);
+  test('leaves out the times of a backfill, and warns, if the failures are no longer known', async (t) => {
+    const { put, client, advance, takeCalls, runs } = await startFlakyDay(t);
     await client().discardFailures({ all: true });
     await put('b', { after: ['a'] });
-    await client().backfill({ key: 'b' }, { from: '2027-03-01T10:00:00Z', to: '2027-03-01T10:11:00Z' });
-    await advance('01T20:03');
-    assert.deepEqual(takeCalls(), []);
-    assert.deepEqual(
-      (await runs('b')).map(({ attempts }) => attempts[0]?.error),
-      Array(3).fill('upstream_missing'),
+    const { warnings } = await client().backfill(
+      { key: 'b' },
+      { from: '2027-03-01T10:00:00Z', to: '2027-03-01T10:11:00Z' },
     );
-    assert.match(alerts[0].reason, /does not show whether "a" has succeeded/);
+    await advance('01T20:03');
+    assert.deepEqual([takeCalls(), await runs('b')], [[], []]);
+    assert.match(String(warnings), /^3 of the runs of b cannot start, because no success of a is on record/);
   });
 
   test('releases every step of a catch-up of 484 runs that end out of order', async (t) => {

@@ -21,10 +21,13 @@ import type { TimeFacts } from './time-status.ts';
 /** `unknown` means that some occurrences around this one have succeeded, and nothing shows which. */
 type CountedOutcome = 'succeeded' | 'not_succeeded' | 'unknown';
 
-export function readCountedOutcome(nominalMs: number, facts: TimeFacts, planner: SchedulePlanner): CountedOutcome {
-  const outcomes = facts.spans
-    .filter((span) => span.isApproximate && span.outcome === 'succeeded' && overlaps(nominalMs)(span))
-    .map((successes) => readSuccesses(successes, nominalMs, facts, planner));
+export function readCountedOutcome(
+  nominalMs: number,
+  successes: readonly OutcomeSpan[],
+  facts: TimeFacts,
+  planner: SchedulePlanner,
+): CountedOutcome {
+  const outcomes = successes.map((span) => readSuccesses(span, nominalMs, facts, planner));
   if (outcomes.includes('succeeded')) return 'succeeded';
   return outcomes.includes('unknown') ? 'unknown' : 'not_succeeded';
 }
@@ -47,9 +50,14 @@ function readSuccesses(
     runs.some((run) => nominalMsOf(run) === nominalMs) ||
     others.some((span) => !span.isApproximate && clipSpan(span, nominalMs, nominalMs + 1).length > 0);
   const dueAtMs = planner.firstFireFromNominalMs(task.definition.schedule, nominalMs) ?? nominalMs;
-  const wasBackfilled = dueAtMs >= (task.backfilledExactFromMs ?? 0) && task.backfilled?.some(overlaps(dueAtMs));
-  const hadNoRun = isRepeat ? !wasBackfilled : isRetained(dueAtMs, facts);
-  if (hasOtherOutcome || hadNoRun) return 'not_succeeded';
+  if (!isRepeat && (hasOtherOutcome || isRetained(dueAtMs, facts))) return 'not_succeeded';
+  if (isRepeat) {
+    // A time can have several repeats, but a later one would have replaced its dead letter.
+    if (facts.runs.some((run) => run.state === 'failed' && nominalMsOf(run) === nominalMs)) return 'not_succeeded';
+    if (task.backfilled?.some(overlaps(dueAtMs)) !== true)
+      return mayHaveBeenRetried(nominalMs, facts) ? 'unknown' : 'not_succeeded';
+    if (hasOtherOutcome || dueAtMs < (task.backfilledExactFromMs ?? 0)) return 'unknown';
+  }
   // Today's schedule does not show which times an earlier one had.
   if ((task.ledger?.changedAtMs ?? 0) > fromMs) return 'unknown';
   if (nextNominalMs(task, nominalMs - 1, planner) !== nominalMs) return 'not_succeeded';
@@ -58,6 +66,9 @@ function readSuccesses(
     countsEveryOccurrence(successes, { ...facts, spans, runs }, planner);
   return isProven ? 'succeeded' : 'unknown';
 }
+
+const mayHaveBeenRetried = (nominalMs: number, { spans }: TimeFacts): boolean =>
+  spans.some((span) => (span.outcome === 'failed' || span.outcome === 'expired') && overlaps(nominalMs)(span));
 
 /** Whether the day has no time without an outcome, as it has if the task's `ends_at` or `except` was lifted later. */
 function countsEveryOccurrence(

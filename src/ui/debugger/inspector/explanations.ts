@@ -163,7 +163,7 @@ export function explainRun(
     case 'skipped':
     case 'cancelled':
       if (run.cancelled_by !== undefined) return explain(`${subject} was stopped by ${run.cancelled_by}.`);
-      if (run.repaired) return explain(`${subject} failed, and a repair of its chain replaced it${outcome}.`, links);
+      if (run.repaired) return explain(`${subject} failed, and a backfill replaced it${outcome}.`, links);
       if (isTrialRun(run) && run.released_at == null && listUnmetUpstream(run).length > 0)
         return explain(
           `${subject} belongs to a trial of the chain, and was ${run.state} while it waited ${describeUpstreamWait(run)}.`,
