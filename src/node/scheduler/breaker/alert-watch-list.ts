@@ -67,11 +67,11 @@ export class AlertWatchList {
   }
 
   /**
-   * Checks a task that counts towards `alert_after`. A failure, an update or a due time without a run can bring its alert
-   * forward, and none of them needs a run that waits for a retry.
+   * Checks a task that counts towards `alert_after`, or has lost due times. The end of an attempt, an update or a due time
+   * without a run can bring its alert forward, and none of them needs a run that waits for a retry.
    */
   scheduleThresholdCheck(task: Task, nowMs: number): void {
-    if (task.failedRuns === undefined || !mayAlertOnStall(task)) return;
+    if (task.lostTimes === undefined && (task.failedRuns === undefined || !mayAlertOnStall(task))) return;
     this.stallChecks.setIfEarlier({ taskId: task.taskId, run: null }, nowMs + STALL_CHECK_DELAY_MS);
   }
 

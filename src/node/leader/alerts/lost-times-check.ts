@@ -1,0 +1,70 @@
+import type { Projection } from '../../../store/state/projection.ts';
+import { STALL_ALERT_AFTER_MS } from '../../../tasks/limits.ts';
+import { toNamespacedKey } from '../../../tasks/namespaced-key.ts';
+import { findLossReason } from '../../../tasks/notifications/lost-times.ts';
+import {
+  buildLossMessage,
+  hasLostValues,
+  isLossOver,
+  type LossSource,
+} from '../../../tasks/notifications/lost-times-alert.ts';
+import type { DueSpan, TaskId } from '../../../tasks/task.ts';
+import { encodeTaskKeyRowKey } from '../../../tasks/task-key.ts';
+import type { TaskSummary } from '../../../tasks/task-summary.ts';
+import type { NotificationAppender } from '../../delivery/outcome-deciders.ts';
+import { getDueTimeFacts } from '../../delivery/run-facts.ts';
+import type { NodeContext } from '../../replication/node-context.ts';
+import { proposeAsync } from '../../replication/proposal-queue.ts';
+import { STALL_CHECK_DELAY_MS } from '../../scheduler/limits.ts';
+
+interface LostTimesOptions extends Pick<NodeContext, 'projection' | 'replica' | 'clock' | 'planner'> {
+  readonly appendNotifications: NotificationAppender;
+}
+
+/**
+ * Alerts about a task's lost times when it has caught up, and once before if that takes an hour. A span without a loss
+ * is dropped. Returns when to check again, if no event comes first.
+ */
+export async function checkLostTimes(taskId: TaskId, options: LostTimesOptions, signal: AbortSignal): Promise<number> {
+  const { projection, replica, clock, planner, appendNotifications } = options;
+  const task = await projection.readTask(taskId);
+  if (task?.lostTimes === undefined || task.state === 'cancelled') return Infinity;
+  const lost = task.lostTimes;
+  const [first, ...others] = await readSources(task, lost, projection, new Set());
+  const isLost = first !== undefined && hasLostValues(task, lost, planner, (ms) => getDueTimeFacts(task, ms, planner));
+  const nowMs = clock.nowMs();
+  const isOver = !isLost || isLossOver(task, lost, [first, ...others], nowMs);
+  const alertAtMs = lost.toldThroughMs === undefined ? lost.firstAtMs + STALL_ALERT_AFTER_MS : Infinity;
+  if (signal.aborted || (!isOver && nowMs < alertAtMs)) return alertAtMs;
+
+  const events = [{ type: 'LostTimesTold', taskId, throughMs: lost.throughMs, isOver }] as const;
+  const told = { requires: [{ type: 'task-exists', taskId }], events, by: 'schedule' } as const;
+  const hasNews = isLost && lost.toldThroughMs !== lost.throughMs;
+  const message = hasNews && buildLossMessage(task, lost, [first, ...others], { isOver, nowMs, planner });
+  const { kind } = await proposeAsync(replica, message ? appendNotifications(told, task, message) : told);
+  return kind === 'applied' ? Infinity : nowMs + STALL_CHECK_DELAY_MS;
+}
+
+/** Follows the span's skips up the chain, to the first tasks that have lost these times. `seen` holds the keys that were read. */
+async function readSources(
+  task: TaskSummary,
+  span: DueSpan,
+  projection: Projection,
+  seen: Set<string>,
+): Promise<readonly LossSource[]> {
+  const { namespace, after = [] } = task.definition;
+  const skips = task.records.filter(
+    ({ fromMs = Infinity, throughMs = 0 }) => fromMs <= span.throughMs && span.fromMs <= throughMs,
+  );
+  const sources: LossSource[] = [];
+  for (const key of skips.some(({ reason }) => reason === 'upstream') ? after : []) {
+    if (seen.has(key)) continue;
+    seen.add(key);
+    const row = await projection.readKey(encodeTaskKeyRowKey(toNamespacedKey(namespace, key)));
+    const upstream = row && (await projection.readTaskSummary(row.taskId));
+    if (upstream !== undefined) sources.push(...(await readSources(upstream, span, projection, seen)));
+  }
+  // The history may have dropped the records of the task's own span.
+  const reason = findLossReason(task, task.lostTimes === span ? [task.lostTimes] : skips);
+  return sources.length > 0 || reason === undefined ? sources : [{ task, reason }];
+}

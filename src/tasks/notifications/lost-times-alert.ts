@@ -1,0 +1,84 @@
+/** The content and the time of the alert about a task's lost due times (`lost-times.ts`). */
+
+import { DAY_MS } from '../../lib/base/time-units.ts';
+import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import { sendsAllRuns } from '../runs/sends-all-runs.ts';
+import type { DueSpan, LostTimes, Task } from '../task.ts';
+import type { TaskSummary } from '../task-summary.ts';
+import { findCallbackReferences } from '../variables/references.ts';
+import { evaluateVariable, type RunFacts } from '../variables/values.ts';
+import type { Message } from './formats.ts';
+import type { LossReason } from './lost-times.ts';
+import { formatShortLabel, toTaskJson } from './run-content.ts';
+
+/** The task that has skipped the times first: the one that alerts, or one that it runs after. */
+export interface LossSource {
+  readonly task: TaskSummary;
+  readonly reason: LossReason;
+}
+
+const LOSS_CAUSES: Readonly<Record<LossReason, string>> = {
+  target_down: 'the target was down',
+  no_sender: 'xcron was down or paused',
+  node_lost: 'xcron was down',
+  no_room: 'there was a backlog',
+  overlap: 'there was a backlog',
+};
+
+/** Whether the run after the span lacks one of its values. The samples double their distance, so they meet any period. */
+export function hasLostValues(
+  { definition: { callback, variables, schedule } }: Task,
+  { fromMs, throughMs }: DueSpan,
+  planner: SchedulePlanner,
+  factsAt: (dueAtMs: number) => RunFacts,
+): boolean {
+  if (variables === undefined) return false;
+  const nextMs = planner.nextFireMs(schedule, throughMs);
+  const sent = nextMs === null ? null : factsAt(nextMs);
+  const samplesMs = [throughMs];
+  for (let offsetMs = 0; fromMs + offsetMs < throughMs; offsetMs = 2 * offsetMs + 1_000)
+    samplesMs.push(fromMs + offsetMs);
+  const lost = samplesMs.map((atMs) => factsAt(planner.latestFireMs(schedule, fromMs, atMs)));
+  return findCallbackReferences(callback, variables).some(
+    ({ variable }) =>
+      variable !== null &&
+      variable.name !== 'id' &&
+      lost.some((facts) => sent === null || evaluateVariable(variable, facts) !== evaluateVariable(variable, sent)),
+  );
+}
+
+/** Whether the task has caught up. Slow work succeeds between its skips, so a backlog needs a day without one. */
+export function isLossOver(task: Task, lost: LostTimes, sources: readonly LossSource[], nowMs: number): boolean {
+  if (task.finishedAtMs !== null) return true;
+  const isBacklog = sources.some(({ reason }) => reason === 'overlap' || reason === 'no_room');
+  const isBehind = sources.some((source) => (source.task.nextAtMs ?? Infinity) <= nowMs);
+  return !isBehind && (task.lastSuccessMs ?? 0) > (isBacklog ? lost.lastAtMs + DAY_MS : lost.throughMs);
+}
+
+export function buildLossMessage(
+  task: Task,
+  { fromMs, throughMs }: DueSpan,
+  sources: readonly [LossSource, ...LossSource[]],
+  { isOver, nowMs, planner }: { readonly isOver: boolean; readonly nowMs: number; readonly planner: SchedulePlanner },
+): Message {
+  const [{ task: first, reason }] = sources;
+  const lastMs = planner.latestFireMs(task.definition.schedule, fromMs, throughMs);
+  const [from, through, to] = [fromMs, lastMs, throughMs + 1].map((ms) => new Date(ms).toISOString());
+  const commands = sources.map(({ task: { taskId, definition }, reason }) => {
+    // An outage also fails some of its runs. A request that must not arrive twice is left to the operator.
+    const hasFailedRuns = reason === 'target_down' && definition.delivery === 'at_least_once';
+    const flags = `${taskId === task.taskId ? '' : ' --chain'}${hasFailedRuns ? ' --failed' : ''}`;
+    return `"xcron task backfill ${taskId}${flags} --from ${from} --to ${to}"`;
+  });
+  const { misfire, overlap, startWithinMs } = first.definition;
+  const wouldAllHelp = misfire !== 'all' && startWithinMs === undefined && sendsAllRuns({ misfire: 'all', overlap });
+  const subject = `Task ${formatShortLabel(task)} has skipped runs`;
+  const sentences = [
+    `${subject} from ${from} through ${through}, because ${LOSS_CAUSES[reason]}. No other run has their variables.`,
+    `To send them, run ${commands.join(', and then ')}.`,
+    wouldAllHelp && `To keep such runs, set "misfire: all" on task ${formatShortLabel(first)}.`,
+    !isOver && 'If it skips more, the next alert comes when it has caught up.',
+  ];
+  const body = { type: 'execution.skipped', task: toTaskJson(task), reason, from, through };
+  return { atMs: nowMs, subject, text: sentences.filter(Boolean).join(' '), body };
+}
