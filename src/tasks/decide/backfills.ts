@@ -1,23 +1,24 @@
 /** Decides the start, the next run and the stop of a backfill. */
 
-import { ok, refused } from '../../lib/base/result.ts';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { ExecutionRequested } from '../evolve/event.ts';
 import { type Execution, formatRepeatedExecutionId, formatScheduledExecutionId } from '../execution.ts';
 import { BACKFILLS_MAX } from '../limits.ts';
-import type { Precondition } from '../log/entry.ts';
+import type { LogDecision, Precondition } from '../log/entry.ts';
 import { findLastReplanMs, nextBackfillRun } from '../occurrences/backfill.ts';
 import { overlaps } from '../occurrences/due-spans.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
 import type { Task } from '../task.ts';
-import { type BackfillTask, createRefusal } from './command.ts';
-import type { ManualDecisionResult, ManualRunContext } from './manual-runs.ts';
+import { type BackfillTask, createRefusal, type Refusal } from './command.ts';
+
+type BackfillResult = Result<Omit<LogDecision, 'by'>, Refusal>;
 
 export function decideBackfill(
   { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs, runCount, scannedVersion, replaces = [] }: BackfillTask,
   task: Task,
   run: number,
-  { nowMs, planner, by }: ManualRunContext,
-): ManualDecisionResult {
+  { nowMs, planner, by }: { readonly nowMs: number; readonly planner: SchedulePlanner; readonly by: string },
+): BackfillResult {
   const { taskId, backfills = [], backfilled = [], nextAtMs } = task;
   const first = nextBackfillRun(spans, task, planner);
   const taken = [...backfills, ...(again || runCount === task.runCount ? [] : backfilled)];
@@ -82,7 +83,7 @@ function createBackfillRunEvent(
   };
 }
 
-export function decideStopBackfill({ taskId, state, backfills = [] }: Task): ManualDecisionResult {
+export function decideStopBackfill({ taskId, state, backfills = [] }: Task): BackfillResult {
   const runs = backfills.map(({ run }) => run);
   if (runs.length === 0) return refused(createRefusal('version_mismatch', 'the task has no backfill in progress'));
   return ok({

@@ -15,8 +15,7 @@ import type { OutcomeSpan } from '../ledger/ledger-history.ts';
 import { nextNominalMs } from '../upstream/nominal-times.ts';
 import { overlaps } from './due-spans.ts';
 import type { SchedulePlanner } from './due-times.ts';
-import { isRetained } from './retained-history.ts';
-import type { TimeFacts } from './time-status.ts';
+import { isRetained, type TimeFacts } from './retained-history.ts';
 
 /** `unknown` means that some occurrences around this one have succeeded, and nothing shows which. */
 type CountedOutcome = 'succeeded' | 'not_succeeded' | 'unknown';

@@ -1,13 +1,19 @@
 /** What the retained runs and records of a task prove, where its ledger has no exact outcome. */
 
 import type { Execution } from '../execution.ts';
+import type { OutcomeSpan } from '../ledger/ledger-history.ts';
 import type { TaskSummary } from '../task-summary.ts';
 
-interface RetainedHistory {
+export interface TimeFacts {
   readonly task: TaskSummary;
   /** Newest first. */
   readonly runs: readonly Execution[];
+  readonly spans: readonly OutcomeSpan[];
+  /** The ledger may lack the outcomes before this nominal time. */
+  readonly sinceMs?: number;
 }
+
+type RetainedHistory = Pick<TimeFacts, 'task' | 'runs'>;
 
 /** Whether no later run was deleted. Dead letters outlast the runs after them. */
 export function isFollowedByAllRuns({ run }: Execution, { task, runs }: RetainedHistory): boolean {
