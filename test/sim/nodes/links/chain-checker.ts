@@ -15,23 +15,20 @@ import {
   formatTime,
   isOpen,
   listGatedRuns,
-  listRequestedTimes,
   listRuns,
   type ModelRun,
   type ModelTask,
   trackUntil,
 } from './task-model.ts';
 
-/** Checks trials and repairs (U10 to U13). `ReleaseChecker` checks that their runs start after their matches (U2). */
+/** Checks trials, and how a chain starts and meets due times (U10 to U12). `ReleaseChecker` checks that their runs start after their matches (U2). */
 export class ChainChecker extends InvariantChecker {
   readonly counts = {
     trialRuns: 0,
     trialReleases: 0,
     trialReleasesByOutsideTasks: 0,
     cancelledTrialRuns: 0,
-    repairedSteps: 0,
     repairReleases: 0,
-    replacedDeadLetters: 0,
     dueTimesDuringChains: 0,
   };
   /** Until when each task had a started run of a chain, and until when it had another one. */
@@ -51,11 +48,6 @@ export class ChainChecker extends InvariantChecker {
     const run = 'run' in event && event.run !== undefined ? task.runs.get(event.run) : undefined;
     if (run === undefined) return;
     if (event.type === 'UpstreamChecked') this.#checkRecord(task, run, event);
-    assertRule(
-      !run.isRepaired || (event.type !== 'ExecutionRevived' && event.type !== 'AttemptClaimed'),
-      'Repaired Once',
-      () => `${formatRun(task, run)} gets ${event.type} by ${decision.by}, although a repair has replaced it`,
-    );
   }
 
   #checkStep(task: ModelTask, event: ExecutionRequested, { events }: AppliedDecision): void {
@@ -63,34 +55,11 @@ export class ChainChecker extends InvariantChecker {
       assertRule(isValid, 'Chain Starts As One', () => `${formatTask(task)} is a step of a chain ${problem}`);
     check(task.state !== 'paused' && task.state !== 'cancelled', `while it is ${task.state}`);
     check(events.filter((one) => one.type === event.type && one.taskId === task.taskId).length === 1, 'twice');
-    if (event.backfill !== undefined) {
-      this.#checkRepair(task, event);
-      return;
-    }
+    if (event.backfill !== undefined) return;
     this.counts.trialRuns += 1;
     const isInTheWay = (run: ModelRun): boolean =>
       !run.isRevived && (run.state === 'gated' || (run.chain === 'trial' && isOpen(run)));
     check(!listRuns(task).some(isInTheWay), 'while it has a waiting run, or one of another trial');
-  }
-
-  /** A repair requests only what the step lacks, and replaces no other dead letter. */
-  #checkRepair(task: ModelTask, event: ExecutionRequested): void {
-    this.counts.repairedSteps += 1;
-    this.counts.replacedDeadLetters += event.replaces?.length ?? 0;
-    const times = listRequestedTimes(task, event);
-    for (const run of listRuns(task)) {
-      const isRequested = run.trigger !== 'manual' && times.includes(run.nominalMs);
-      assertRule(
-        !isRequested || !(isOpen(run) || run.state === 'succeeded'),
-        'Repaired Once',
-        () => `${formatRun(task, run)} is ${run.state}, and a repair requests its time again`,
-      );
-      assertRule(
-        isRequested || !event.replaces?.includes(run.run),
-        'Repaired Once',
-        () => `${formatRun(task, run)} is replaced by a repair that does not request its time`,
-      );
-    }
   }
 
   #checkRecord(task: ModelTask, run: ModelRun, { upstream, isReleased }: UpstreamChecked): void {

@@ -1,11 +1,17 @@
 import type { Random } from '../../../../src/sim/random.ts';
+import type { DueSpan } from '../../../../src/tasks/task.ts';
 import { createTestServer, type TestServer } from '../../../api/http/test-server.ts';
 import { assertRule } from '../../checks/rule.ts';
 import type { NodeProcess } from '../node-process.ts';
 import type { NodeWorld } from '../node-world.ts';
 import { flushPromises } from '../simulate-nodes.ts';
+import { findPendingBackfillRun, hasChangedSince } from './live-runs.ts';
 import {
+  formatRun,
   formatTask,
+  inheritsSchedule,
+  isDeadLetter,
+  isOpen,
   listGatedRuns,
   listRuns,
   listScheduledRuns,
@@ -14,9 +20,15 @@ import {
   type TaskModel,
 } from './task-model.ts';
 
-/** Simulates users who try and repair chains. They use the HTTP API, because it selects the steps. */
+/** Simulates users who try, repair and repeat chains, and stop backfills. They use the HTTP API, because it selects the steps. */
 
-const ACTIONS = ['trial', 'trial', 'repair', 'repair', 'retry'] as const;
+const ACTIONS = [
+  ...['trial', 'trial', 'trial', 'repair', 'repair', 'repair', 'repeat', 'repeat', 'backfill', 'backfill'],
+  ...['retry', 'retry', 'stop'],
+] as const;
+type Action = (typeof ACTIONS)[number];
+const STOP_CHANCE = 0.3;
+const STOP_DELAY_MS_MAX = 60;
 const REPAIRED_RUNS_MAX = 4;
 const PAUSE_DELAY_MS_MAX = 100;
 const PAUSE_MS = 700;
@@ -25,8 +37,16 @@ const TURNS_PER_REQUEST = 8;
 
 interface Request {
   readonly task: ModelTask;
+  readonly method?: 'DELETE';
   readonly route: string;
   readonly body?: object;
+  /** For a repetition of a chain: the due times of its first step. */
+  readonly repeated?: DueSpan;
+}
+
+interface StepRun {
+  readonly step: ModelTask;
+  readonly run: ModelRun;
 }
 
 interface RepairResponse {
@@ -35,7 +55,7 @@ interface RepairResponse {
 }
 
 export class ChainWorkload {
-  readonly counts = { chainRequests: 0, refusedChainRequests: 0, retriesOfRepairedRuns: 0 };
+  readonly counts = { chainRequests: 0, refusedChainRequests: 0, retriesOfRepairedRuns: 0, busyRepetitions: 0 };
   readonly #world: NodeWorld;
   readonly #model: TaskModel;
   readonly #random: Random;
@@ -58,13 +78,15 @@ export class ChainWorkload {
     const failing = live.filter((one) => listRuns(one).some(isDeadLetter));
     const roots = live.filter(({ definition }) => definition.after === undefined);
     const action = random.pick(ACTIONS);
-    const preferred = action === 'trial' ? roots : failing;
+    const preferred = action === 'trial' || action === 'repeat' ? roots : failing;
     const task = random.pick(preferred.length > 0 && random.chance(0.6) ? preferred : live);
-    const request = action === 'retry' ? this.#buildRetry() : this.#buildChainRequest(action, task);
+    const request = this.#buildRequest(action, task);
     if (request === null) return;
     this.#unsent.push(request);
     if (action === 'trial' && this.#pausesTrials)
       this.#world.queue.after(random.between(0, PAUSE_DELAY_MS_MAX), () => this.#pauseWaitingStep());
+    if (request.route === '/backfill' && request.body !== undefined && random.chance(STOP_CHANCE))
+      this.#world.queue.after(random.between(0, STOP_DELAY_MS_MAX), () => this.#unsent.push(buildStop(task)));
     // A double click.
     if (random.chance(0.2)) this.#unsent.push(request);
   }
@@ -83,26 +105,65 @@ export class ChainWorkload {
   #pauseWaitingStep(): void {
     const task = this.#model.live.findLast((one) => listGatedRuns(one).some(({ chain }) => chain === 'trial'));
     if (task === undefined) return;
-    this.#unsent.push({ task, route: 'pause' });
-    this.#world.queue.after(PAUSE_MS, () => this.#unsent.push({ task, route: 'resume' }));
+    this.#unsent.push({ task, route: '/pause' });
+    this.#world.queue.after(PAUSE_MS, () => this.#unsent.push({ task, route: '/resume' }));
   }
 
-  #buildChainRequest(action: 'trial' | 'repair', task: ModelTask): Request {
-    if (action === 'trial') return { task, route: 'run', body: { chain: true } };
-    const oldest = listScheduledRuns(task).slice(-this.#random.between(1, REPAIRED_RUNS_MAX))[0];
-    const from = new Date(oldest?.dueAtMs ?? task.epochs.at(-1)?.fromMs ?? 0).toISOString();
-    return { task, route: 'backfill', body: { chain: true, from, failed: this.#random.chance(0.85) } };
+  #buildRequest(action: Action, task: ModelTask): Request | null {
+    const random = this.#random;
+    const runs = listScheduledRuns(task).slice(-random.between(1, REPAIRED_RUNS_MAX));
+    const fromMs = runs[0]?.dueAtMs ?? task.epochs.at(-1)?.fromMs ?? 0;
+    const from = new Date(fromMs).toISOString();
+    switch (action) {
+      case 'trial':
+        return { task, route: '/run', body: { chain: true } };
+      case 'repair':
+        return { task, route: '/backfill', body: { chain: true, from, failed: random.chance(0.85) } };
+      case 'backfill':
+        return { task, route: '/backfill', body: { from, [random.chance(0.75) ? 'failed' : 'again']: true } };
+      case 'repeat': {
+        // The newest time is often still in progress, so that a range with it is refused.
+        const throughMs = Math.min(this.#world.nowMs - 1, runs.at(random.pick([-1, -2, -2]))?.dueAtMs ?? fromMs);
+        const to = new Date(throughMs + 1).toISOString();
+        return {
+          task,
+          route: '/backfill',
+          body: { chain: true, from, to, again: true },
+          repeated: { fromMs, throughMs },
+        };
+      }
+      case 'retry':
+        return this.#buildRetry();
+      case 'stop':
+        return buildStop(this.#model.live.find((one) => listRuns(one).some(({ left }) => left.length > 0)) ?? task);
+    }
   }
 
   #buildRetry(): Request | null {
     const requests = this.#model.live.flatMap((task) =>
       listRuns(task)
-        .filter(({ isRepaired }) => isRepaired)
-        .map(({ run }) => ({ task, route: `executions/${run}/retry` })),
+        .filter((run) => run.isRepaired || (isDeadLetter(run) && findPendingBackfillRun(task, run.nominalMs)))
+        .map(({ run }) => ({ task, route: `/executions/${run}/retry` })),
     );
     if (requests.length === 0) return null;
     this.counts.retriesOfRepairedRuns += 1;
     return this.#random.pick(requests);
+  }
+
+  /** Returns the released, open runs in the range, of the task and of the tasks that follow only it and its schedule. */
+  #listStartedRuns(first: ModelTask, { fromMs, throughMs }: DueSpan): readonly StepRun[] {
+    const follows = (step: ModelTask): boolean =>
+      inheritsSchedule(step) && step.definition.after?.join() === first.definition.key;
+    const isInRange = ({ dueAtMs }: ModelRun): boolean => fromMs <= dueAtMs && dueAtMs <= throughMs;
+    // An edit can move a run to another night.
+    const steps = this.#model.live.filter(
+      (step) => (step === first || follows(step)) && !this.#model.isJobPaused(step) && !hasChangedSince(step, fromMs),
+    );
+    return steps.flatMap((step) =>
+      listRuns(step)
+        .filter((run) => run.trigger !== 'manual' && isOpen(run) && run.state !== 'gated' && isInRange(run))
+        .map((run) => ({ step, run })),
+    );
   }
 
   async #getServer(process: NodeProcess): Promise<TestServer> {
@@ -112,15 +173,29 @@ export class ChainWorkload {
     return server;
   }
 
-  async #send(server: TestServer, { task, route, body }: Request): Promise<void> {
+  async #send(server: TestServer, { task, method, route, body, repeated }: Request): Promise<void> {
     this.counts.chainRequests += 1;
     const known = this.#model.chainRequests.length;
-    const { status, text, json } = await server.inject('POST', `/v1/tasks/${task.taskId}/${route}`, { json: body });
+    const sentAtMs = this.#world.nowMs;
+    const started = repeated === undefined ? [] : this.#listStartedRuns(task, repeated);
+    const path = `/v1/tasks/${task.taskId}${route}`;
+    const { status, text, json } = await server.inject(method ?? 'POST', path, { json: body });
     const label = `${route} of ${formatTask(task)} gets ${status} ${text}`;
     assertRule(status !== 500, 'Chain Starts As One', () => label);
     if (status >= 300) this.counts.refusedChainRequests += 1;
-    const { done = 0, steps = [] } = json as RepairResponse;
-    if (status >= 300 || route !== 'backfill' || done === 0) return;
+    if (repeated !== undefined && text.includes('chain_busy')) this.counts.busyRepetitions += 1;
+    const { done = 0, steps = [{ id: task.taskId }] } = json as RepairResponse;
+    if (status >= 300 || route !== '/backfill' || done === 0) return;
+    // The repetition would omit such a run, which does not follow the repeated steps.
+    for (const { step, run } of started)
+      assertRule(
+        !isOpen(run) ||
+          run.isRevived ||
+          step.state !== 'scheduled' ||
+          Math.max(step.editedAtMs, task.editedAtMs) >= sentAtMs,
+        'Chain Starts As One',
+        () => `${label}, although ${formatRun(step, run)} is under way`,
+      );
     const promised = steps.map(({ id }) => id).join();
     assertRule(
       this.#model.chainRequests.slice(known).some((tasks) => tasks.map(({ taskId }) => taskId).join() === promised),
@@ -130,5 +205,4 @@ export class ChainWorkload {
   }
 }
 
-const isDeadLetter = ({ state, trigger, isRepaired }: ModelRun): boolean =>
-  state === 'failed' && trigger !== 'manual' && !isRepaired;
+const buildStop = (task: ModelTask): Request => ({ task, method: 'DELETE', route: '/backfill' });

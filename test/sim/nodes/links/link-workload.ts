@@ -1,12 +1,23 @@
 import type { Random } from '../../../../src/sim/random.ts';
 import type { Command, PutTask, TaskChanges } from '../../../../src/tasks/decide/command.ts';
+import { buildOccurrenceHistory } from '../../../../src/tasks/ledger/ledger-history.ts';
 import { findLastReplanMs } from '../../../../src/tasks/occurrences/backfill.ts';
 import { scanBackfillDueTimes } from '../../../../src/tasks/occurrences/backfill-times.ts';
+import type { TaskDefinition } from '../../../../src/tasks/task.ts';
 import type { NodeWorld } from '../node-world.ts';
 import { buildCreateTask } from '../random-actor.ts';
 import type { ResponseKind } from '../simulated-target.ts';
 import type { FeatureWorkload } from './feature-workload.ts';
-import { inheritsSchedule, isOpen, listRuns, type ModelTask, type TaskModel } from './task-model.ts';
+import {
+  inheritsSchedule,
+  isDeadLetter,
+  isOpen,
+  listRuns,
+  listRunsOfTime,
+  listTimesIn,
+  type ModelTask,
+  type TaskModel,
+} from './task-model.ts';
 import type { Tempo } from './tempos.ts';
 
 /** Simulates users who link tasks, edit and repair them, and the targets of these tasks. */
@@ -35,6 +46,8 @@ type Action = (typeof ACTIONS | typeof FEATURE_ACTIONS)[number];
 
 export class LinkWorkload {
   readonly counts = { commands: 0, refusals: 0, refusedCycles: 0 };
+  /** The guarantee of all tasks. Only `at_most_once` lets a run end as `unknown`. */
+  delivery: TaskDefinition['delivery'] = 'at_least_once';
   readonly #world: NodeWorld;
   readonly #model: TaskModel;
   readonly #random: Random;
@@ -186,6 +199,7 @@ export class LinkWorkload {
         retry: { attempts: random.pick([1, 2]), backoffMs: 300, backoffMaxMs: 1_000 },
         misfire: random.pick(MISFIRES),
         overlap: random.pick(OVERLAPS),
+        delivery: this.delivery,
         ...(isLinked && { after: this.#drawAfter() }),
         ...(alertUrl !== null && { onFailure: { url: alertUrl } }),
       },
@@ -198,15 +212,27 @@ export class LinkWorkload {
     return { type: 'PutTask', draft: { ...draft, ...features, key }, version: null };
   }
 
-  #buildBackfill({ taskId, runs }: ModelTask): readonly Command[] {
+  /** Unlike the HTTP API, it also requests the times that cannot start. */
+  #buildBackfill(modelTask: ModelTask): readonly Command[] {
+    const { taskId, runs } = modelTask;
     const { committed, nowMs } = this.#world;
     const task = committed.task(taskId);
     if (task === undefined) return [];
     const newest = [...runs.keys()].reverse().flatMap((run) => committed.execution(taskId, run) ?? []);
     const fromMs = newest[BACKFILL_RUNS_MAX]?.scheduledAtMs ?? task.createdAtMs;
-    const context = { nowMs, planner: this.#model.planner, limit: BACKFILL_RUNS_MAX };
+    const { planner } = this.#model;
+    const history = buildOccurrenceHistory(task, committed.ledgerPages(task), newest, { nowMs, planner });
+    const context = { nowMs, planner, history, limit: BACKFILL_RUNS_MAX };
     const { spans, count } = scanBackfillDueTimes(task, newest, { fromMs, toMs: nowMs, again: true }, context);
-    const scanned = { spans, replannedAtMs: findLastReplanMs(task), scannedVersion: task.version };
+    const dead = listTimesIn(modelTask, spans).flatMap((atMs) => listRunsOfTime(modelTask, atMs).filter(isDeadLetter));
+    const replaces = dead.map(({ run }) => run);
+    const scanned = {
+      spans,
+      replaces,
+      runCount: task.runCount,
+      replannedAtMs: findLastReplanMs(task),
+      scannedVersion: task.version,
+    };
     return count === 0
       ? []
       : [{ type: 'BackfillTask', taskId, version: null, sinceMs: fromMs, ...scanned, again: true }];

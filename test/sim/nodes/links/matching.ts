@@ -1,5 +1,6 @@
 import type { UpstreamRun } from '../../../../src/tasks/execution.ts';
 import type { Occurrence } from '../../../../src/tasks/task.ts';
+import { findPendingBackfillRun, findTakenBackAtMs, mayStand, precedesRequest } from './live-runs.ts';
 import { isDueMoreOften, movedMsOf, nextOccurrence } from './schedule-times.ts';
 import {
   CONCURRENT_MS,
@@ -19,7 +20,7 @@ import {
 export interface Wait {
   readonly task: ModelTask;
   readonly run: Pick<ModelRun, 'trigger' | 'nominalMs' | 'dueAtMs' | 'recorded'> &
-    Partial<Pick<ModelRun, 'chain' | 'peers'>>;
+    Partial<Pick<ModelRun, 'chain' | 'peers' | 'backfill'>>;
 }
 
 /** A waiting run and one of its upstream tasks, whose occurrences count up to `throughMs`. */
@@ -98,7 +99,10 @@ function mayBeSatisfiedBy(link: Link, atMs: number): boolean {
   return listRuns(upstream).some((one) => {
     if (one.state !== 'succeeded') return false;
     if (one.trigger === 'manual') return isStandInFor(link, one) && one.dueAtMs >= findStandInSinceMs(link, wantedMs);
-    if (counts(link, one)) return one.nominalMs >= wantedMs && (one.nominalMs === throughMs || !isUnused);
+    if (counts(link, one)) {
+      const isMatch = one.nominalMs >= wantedMs && (one.nominalMs === throughMs || !isUnused);
+      return isMatch && mayStand(upstream, one, atMs) && !precedesRequest(run, upstream, one);
+    }
     return !inheritsSchedule(task) && run.trigger !== 'backfill' && mayStandIn(link, one, atMs);
   });
 }
@@ -159,10 +163,18 @@ function findLinkStanding(model: TaskModel, link: Link, mayBeSatisfied: () => bo
   if (runs.some(isBackfilledLater) || (run.trigger === 'backfill' && wantedMs < throughMs)) return 'unclear';
 
   const matching = runs.filter(({ trigger, nominalMs }) => trigger !== 'manual' && nominalMs === wantedMs);
-  if (matching.some(({ state }) => state === 'succeeded')) return 'succeeded';
+  const stands = (one: ModelRun): boolean =>
+    findTakenBackAtMs(upstream, one) === Infinity && !precedesRequest(run, upstream, one);
+  // A repetition holds every time between its first and its last, also one that it has omitted as open.
+  const isSpanned = runs.some(
+    (one) => isOpen(one) && one.backfill?.isAgain && one.nominalMs < wantedMs && one.left.length > 0,
+  );
+  if (matching.some((one) => one.state === 'succeeded' && stands(one))) return isSpanned ? 'unclear' : 'succeeded';
   if (mayBeSatisfied()) return 'unclear';
   const active = matching.find((one) => isOpen(one) && !(one.state === 'gated' && one.recorded.some(isBad)));
   if (active !== undefined) return classifyActiveRun(model, upstream, active);
+  const isQueued = !matching.some(isOpen) && findPendingBackfillRun(upstream, wantedMs) !== undefined;
+  if (isQueued && upstream.state === 'scheduled' && !model.isJobPaused(upstream)) return 'in_progress';
   // A blocked run still shows its old cause when the repair of its blocker starts, so a repair waits for it.
   if (run.chain === 'repair' && matching.some(isOpen)) return 'unclear';
   if (isUnused && upstream.state === 'scheduled') {

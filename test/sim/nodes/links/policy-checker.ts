@@ -124,7 +124,7 @@ export class PolicyChecker extends InvariantChecker {
     // The deadline excuses a wait for an earlier run (U12), a pause of the task, and a key that an update has removed.
     const { overlap } = task.definition;
     const hasMetChain = (this.#chainOpenUntilMs.get(task) ?? 0) >= recordedMs;
-    const mayBeQueued = overlap === 'queue' || (overlap === 'skip' && hasMetChain);
+    const mayBeQueued = overlap === 'queue' || (overlap !== 'allow' && hasMetChain);
     const latestMs = mayBeQueued || task.editedAtMs > recordedMs ? atMs : recordedMs;
     const statedMs = readyAtMs ?? atMs;
     assertRule(

@@ -314,11 +314,16 @@ function isSupersedable({ task, run }: Wait, atMs: number): boolean {
   return overlap !== 'allow' || (misfire !== 'all' && waitedMs > (limit === undefined ? QUEUED_LATE_MS : LATE_MS));
 }
 
-/** A trial's run overlaps no other. With `overlap: skip`, a scheduled run waits for a trial or a repair (U12). */
+/**
+ * A trial's run overlaps no other. With `overlap: skip`, a trial or a backfill takes turns with the scheduled runs. With
+ * `overlap: replace`, a scheduled run waits only for a backfill's request that is in flight (U12).
+ */
 function takesTurns({ task, run }: Wait): boolean {
   const { overlap } = task.definition;
   if (run.chain === 'trial') return overlap !== 'allow';
-  return overlap === 'queue' || (overlap === 'skip' && run.trigger === 'schedule' && hasOpenChainRun(task));
+  if (overlap !== 'replace') return overlap === 'queue' || (overlap === 'skip' && hasOpenChainRun(task));
+  const isInFlight = ({ trigger, state }: ModelRun): boolean => trigger === 'backfill' && state === 'claimed';
+  return run.trigger === 'schedule' && listRuns(task).some(isInFlight);
 }
 
 const isBusy = (task: ModelTask): boolean =>

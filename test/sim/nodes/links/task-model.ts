@@ -1,6 +1,11 @@
 import { createCalendarPlanner, schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
 import type { Calendars, OccurrenceSpan, Schedule } from '../../../../src/schedule/types.ts';
-import type { ExecutionRequested, TaskCreated, TaskEvent } from '../../../../src/tasks/evolve/event.ts';
+import type {
+  ExecutionRequested,
+  ExecutionsWithdrawn,
+  TaskCreated,
+  TaskEvent,
+} from '../../../../src/tasks/evolve/event.ts';
 import type { Execution, UpstreamRun } from '../../../../src/tasks/execution.ts';
 import type { DueSpan, Occurrence, TaskDefinition, TaskId } from '../../../../src/tasks/task.ts';
 import { formatTimes, nextDueMs, nextOccurrence, restrictionsOf, toOccurrence } from './schedule-times.ts';
@@ -32,18 +37,38 @@ export interface ModelRun extends Occurrence, Pick<Execution, 'run' | 'execution
   /** When its request ended, and when the log recorded that. */
   success?: { readonly endedAtMs: number; readonly recordedAtMs: number };
   hasAttempt: boolean;
+  hasFailedAttempt: boolean;
   /** A client has retried or forced it. */
   isRevived: boolean;
   /** Retention has deleted it. */
   isPruned: boolean;
-  /** Set if a request with `chain` has created it. */
+  /** Every backfill is a repair, of a chain or of one step. */
   chain?: 'trial' | 'repair';
   /** For a trial: the runs of its upstream tasks that were created in the same decision. */
   readonly peers: Map<ModelTask, ModelRun>;
-  /** For a backfill: the due times that follow this run. */
-  left?: readonly DueSpan[];
-  /** It was a dead letter when a repair requested its time. */
+  backfill?: ModelBackfill;
+  /** For a backfill: the due times that follow this run, until the next run exists. */
+  left: readonly DueSpan[];
+  /** Its first delivery is repetition 0. */
+  repetition: number;
+  /**
+   * How it ended, if its state does not show that. `stopped` may have reached the target, and includes `unknown`.
+   * `blocked` is a repetition whose upstream run has ended badly. `withdrawn` is any other backfill run that never started.
+   */
+  ending?: 'stopped' | 'blocked' | 'withdrawn' | undefined;
+  /** It was a dead letter when a backfill started a new run for its time. */
   isRepaired: boolean;
+}
+
+/** What one request has asked of one task. */
+export interface ModelBackfill {
+  readonly firstRun: number;
+  readonly requestedAtMs: number;
+  readonly isAgain: boolean;
+  /** The nominal times, according to the schedule at the request. */
+  readonly times: readonly number[];
+  /** The repetitions of its upstream tasks that were requested in the same decision. */
+  readonly follows: Map<ModelTask, ModelBackfill>;
 }
 
 /** A time in which a task had one schedule. Its calendars are inlined. */
@@ -80,6 +105,11 @@ export const inheritsSchedule = ({ definition }: ModelTask): boolean => definiti
 export const listRuns = ({ runs }: ModelTask): readonly ModelRun[] => [...runs.values()];
 export const listGatedRuns = (task: ModelTask): readonly ModelRun[] =>
   listRuns(task).filter(({ state }) => state === 'gated');
+export const listRunsOfTime = (task: ModelTask, atMs: number): readonly ModelRun[] =>
+  listRuns(task).filter(({ trigger, nominalMs }) => trigger !== 'manual' && nominalMs === atMs);
+/** Only a run for a due time counts. */
+export const isDeadLetter = ({ state, trigger, ending, isRepaired, isPruned }: ModelRun): boolean =>
+  state === 'failed' && trigger !== 'manual' && ending === undefined && !isRepaired && !isPruned;
 export const hasOpenChainRun = (task: ModelTask): boolean =>
   listRuns(task).some((run) => run.chain !== undefined && isOpen(run));
 
@@ -178,9 +208,11 @@ export class TaskModel {
     }
     if (runs.size > 0) this.chainRequests.push([...runs.keys()]);
     for (const [{ definition }, run] of runs)
-      for (const [upstream, peer] of runs)
-        if (run.chain === 'trial' && definition.after?.includes(upstream.definition.key ?? ''))
-          run.peers.set(upstream, peer);
+      for (const [upstream, peer] of runs) {
+        if (!definition.after?.includes(upstream.definition.key ?? '')) continue;
+        if (run.chain === 'trial') run.peers.set(upstream, peer);
+        else if (peer.backfill?.isAgain) run.backfill?.follows.set(upstream, peer.backfill);
+      }
   }
 
   #addTask({ taskId, definition, nextAtMs }: TaskCreated): void {
@@ -258,6 +290,7 @@ function applyTaskEvent(task: ModelTask, event: TaskEvent, atMs: number): void {
       return;
     case 'ExecutionsWithdrawn':
       for (const run of event.runs.flatMap((number) => task.runs.get(number) ?? [])) {
+        run.ending = classifyWithdrawal(task, run, event, atMs);
         run.state = 'dropped';
         // A preclaim that is taken back has not used its due time.
         if (run.trigger === 'schedule' && run.dueAtMs > (event.takenThroughMs ?? atMs) && !event.isStopped)
@@ -267,6 +300,19 @@ function applyTaskEvent(task: ModelTask, event: TaskEvent, atMs: number): void {
     default:
       return;
   }
+}
+
+function classifyWithdrawal(
+  { definition }: ModelTask,
+  run: ModelRun,
+  { isBlocked, isStopped, isSkipped, takenThroughMs }: ExecutionsWithdrawn,
+  atMs: number,
+): ModelRun['ending'] {
+  if (run.trigger === 'backfill' && !run.hasAttempt) return isBlocked ? 'blocked' : 'withdrawn';
+  const isInFlight = run.state === 'claimed' && run.dueAtMs < atMs - CONCURRENT_MS;
+  // A replaced run that has failed before counts as failed.
+  const isCutOff = definition.overlap === 'replace' && takenThroughMs === null && !isSkipped && !run.hasFailedAttempt;
+  return isInFlight && (isStopped || isCutOff) ? 'stopped' : undefined;
 }
 
 function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent, atMs: number): void {
@@ -280,9 +326,12 @@ function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent, atMs: n
       if (run.state === 'failed' && run.needsRelease && task.definition.after !== undefined) run.state = 'gated';
       else release(run, atMs);
       run.isRevived = true;
+      run.ending = undefined;
       return;
     case 'ExecutionClaimed':
     case 'AttemptClaimed':
+      if (run.trigger === 'backfill' && !run.hasAttempt)
+        for (const dead of listRunsOfTime(task, run.nominalMs).filter(isDeadLetter)) dead.isRepaired = true;
       run.state = 'claimed';
       run.hasAttempt = true;
       return;
@@ -290,14 +339,19 @@ function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent, atMs: n
     case 'AttemptLost':
     case 'AttemptWithheld':
       run.state = 'queued';
+      run.hasFailedAttempt ||= event.type === 'AttemptFailed';
       return;
     case 'ExecutionSucceeded':
       run.state = 'succeeded';
       run.success = { endedAtMs: event.endedAtMs, recordedAtMs: atMs };
       return;
     case 'ExecutionFailed':
+      run.state = 'failed';
+      run.hasFailedAttempt = true;
+      return;
     case 'ExecutionDoubted':
       run.state = 'failed';
+      run.ending = 'stopped';
       return;
     default:
       return;
@@ -319,24 +373,39 @@ function addRequestedRun(task: ModelTask, event: ExecutionRequested, atMs: numbe
     if (chain !== undefined) run.chain = 'trial';
     return;
   }
-  const times = chain === undefined ? [] : listRequestedTimes(task, event);
-  for (const dead of listRuns(task))
-    if (dead.state === 'failed' && dead.trigger !== 'manual' && times.includes(dead.nominalMs)) dead.isRepaired = true;
-  // Each run of a backfill creates the next one.
-  const { scheduledAtMs, left } = backfill;
-  const previous = listRuns(task).findLast((one) =>
-    one.left?.some(({ fromMs, throughMs }) => fromMs <= scheduledAtMs && scheduledAtMs <= throughMs),
-  );
+  const { scheduledAtMs, left, again = false } = backfill;
+  const previous = chain === undefined ? findPreviousRun(task, scheduledAtMs) : undefined;
   const run = addRun(task, event, 'backfill', scheduledAtMs, hasUpstream);
+  run.chain = 'repair';
   run.left = left;
-  if (chain !== undefined || (previous?.chain === 'repair' && isOpen(previous))) run.chain = 'repair';
+  run.repetition = event.repetition ?? 0;
+  run.backfill = previous?.backfill ?? {
+    firstRun: run.run,
+    requestedAtMs: atMs,
+    isAgain: again,
+    times: listRequestedTimes(task, event),
+    follows: new Map(),
+  };
+  if (previous !== undefined) previous.left = [];
 }
 
+/** Each run of a backfill creates the next one. */
+const findPreviousRun = (task: ModelTask, dueAtMs: number): ModelRun | undefined =>
+  listRuns(task).findLast(({ left }) =>
+    left.some(({ fromMs, throughMs }) => fromMs <= dueAtMs && dueAtMs <= throughMs),
+  );
+
 /** Returns the nominal times of a backfill. */
-export function listRequestedTimes({ schedule }: ModelTask, { backfill, shiftMs = 0 }: ExecutionRequested): number[] {
-  if (backfill === undefined) return [];
-  const times = [backfill.scheduledAtMs - shiftMs];
-  for (const { fromMs, throughMs } of backfill.left)
+export const listRequestedTimes = (
+  task: ModelTask,
+  { backfill, shiftMs = 0 }: ExecutionRequested,
+): readonly number[] =>
+  backfill === undefined ? [] : [backfill.scheduledAtMs - shiftMs, ...listTimesIn(task, backfill.left)];
+
+/** Returns the nominal times of the due times in the spans. */
+export function listTimesIn({ schedule }: ModelTask, spans: readonly DueSpan[]): readonly number[] {
+  const times: number[] = [];
+  for (const { fromMs, throughMs } of spans)
     for (let atMs = nextDueMs(schedule, fromMs - 1); atMs <= throughMs; atMs = nextDueMs(schedule, atMs))
       times.push(toOccurrence(schedule, atMs).nominalMs);
   return times;
@@ -360,9 +429,12 @@ function addRun(
     needsRelease: isGated,
     recorded: [],
     hasAttempt: false,
+    hasFailedAttempt: false,
     isRevived: false,
     isPruned: false,
     peers: new Map(),
+    left: [],
+    repetition: 0,
     isRepaired: false,
   };
   task.runs.set(run, added);
