@@ -21,7 +21,7 @@ export function decideBackfill(
 ): BackfillResult {
   const { taskId, backfills = [], backfilled = [], nextAtMs } = task;
   const first = nextBackfillRun(spans, task, planner);
-  const taken = [...backfills, ...(again || runCount === task.runCount ? [] : backfilled)];
+  const taken = [...backfills, ...(runCount === task.runCount ? [] : backfilled)];
   const isTaken = spans.some(({ fromMs, throughMs }) => taken.some(overlaps(fromMs, throughMs)));
   const endMs = task.state === 'scheduled' ? Math.min(nowMs, (nextAtMs ?? Number.POSITIVE_INFINITY) - 1) : nowMs;
   const isStale = findLastReplanMs(task) !== scanReplannedAtMs || (scannedVersion ?? task.version) !== task.version;

@@ -242,6 +242,7 @@ function applyRandomCommand(
             sinceMs,
             spans: [{ fromMs: sinceMs, throughMs: Math.min(lastMs, sinceMs + 2 * MINUTE_MS) }],
             replannedAtMs: null,
+            runCount: task.runCount,
             again: true,
           } as const,
         ]),

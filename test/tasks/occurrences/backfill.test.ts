@@ -36,6 +36,7 @@ const commandOf = ({ task }: Scenario, { fromMs, again }: BackfillRequest, spans
     sinceMs: fromMs,
     spans,
     replannedAtMs: findLastReplanMs(task),
+    runCount: task.runCount,
     again,
   }) as const;
 
@@ -110,16 +111,20 @@ test('a repeated backfill runs nothing twice, even after its executions are prun
   assert.equal(find(given, range(-32, -8, { again: true })).count, 24);
 });
 
-test('a concurrent backfill of the same range is rejected with version_mismatch', () => {
-  const given = hourly();
-  const request = range(-5, 0);
-  const { spans } = find(given, request);
-  const command = commandOf(given, request, spans);
-  assert.equal(given.when(command), null);
-  assert.equal(given.when(command)?.code, 'version_mismatch');
-  startRuns(given);
-  assert.equal(given.when(command)?.code, 'version_mismatch');
-});
+for (const again of [false, true])
+  test(`a concurrent backfill of the same range is rejected with version_mismatch, with again: ${again}`, () => {
+    const given = hourly();
+    const request = range(-5, 0, { again });
+    const { spans } = find(given, request);
+    const command = commandOf(given, request, spans);
+    assert.equal(given.when(command), null);
+    assert.equal(given.when(command)?.code, 'version_mismatch');
+    startRuns(given);
+    assert.equal(given.when(command)?.code, 'version_mismatch', 'its runs are in flight');
+    endAll(given);
+    assert.equal(find(given, request).count, again ? 5 : 0);
+    if (again) assert.equal(backfill(given, request), null, 'a new scan has seen them end');
+  });
 
 test('a backfill does not repeat due times that the regular schedule will send after a backward clock step', () => {
   const given = hourly();
