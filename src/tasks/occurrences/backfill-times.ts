@@ -80,7 +80,7 @@ function scanRange(
   const { fromMs, toMs, again } = request;
   const { nowMs, planner, limit, history } = context;
   // Due times that are still pending are sent by the schedule, not by the backfill.
-  const endMs = Math.min(toMs, nowMs + 1, findPendingFromMs(task, again));
+  const endMs = Math.min(toMs, nowMs + 1, findPendingFromMs(task));
   const taken = task.backfills ?? [];
   const readStatus = createStatusReader({ ...history, task, runs: newest }, planner);
   // A run's id contains its due time, so a due time keeps its nominal time even if the schedule now gives it another.
@@ -125,9 +125,9 @@ const isSent = (status: TimeStatus, { again, failed = false }: BackfillRequest):
   again ? status !== 'open' : status === 'missed' || (failed && status === 'failed');
 
 /** Returns the time from which the schedule may still send due times, or Infinity. */
-function findPendingFromMs(task: TaskSummary, again: boolean): number {
+function findPendingFromMs(task: TaskSummary): number {
   if (task.state !== 'scheduled') return Infinity;
   // A task at its `max_runs` regains a due time if its waiting run is skipped.
-  const mayRegainTime = !again && hasReachedMaxRuns(task) && task.awaitingRuns !== undefined;
+  const mayRegainTime = hasReachedMaxRuns(task) && task.awaitingRuns !== undefined;
   return task.nextAtMs ?? (mayRegainTime ? (task.lastScheduledAtMs ?? Infinity) + 1 : Infinity);
 }

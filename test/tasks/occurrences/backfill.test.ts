@@ -126,6 +126,14 @@ for (const again of [false, true])
     if (again) assert.equal(backfill(given, request), null, 'a new scan has seen them end');
   });
 
+test('no backfill takes a due time that a task at its max_runs regains if its waiting run is skipped', () => {
+  const given = hourly({ after: ['dump'], maxRuns: 1 }).after(HOUR_MS);
+  given.claim();
+  given.after(2 * HOUR_MS + 1);
+  assert.equal(given.task.nextAtMs, null);
+  for (const again of [false, true]) assert.equal(find(given, range(1, 4, { again })).count, 0, `again: ${again}`);
+});
+
 test('a backfill does not repeat due times that the regular schedule will send after a backward clock step', () => {
   const given = hourly();
   const { taskId, task, nowMs } = given;
