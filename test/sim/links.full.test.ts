@@ -11,9 +11,12 @@ for (const seed of seedsOfSuite(3, 8))
 const FIRST_SEED_WITH_CHAINS = 10;
 
 for (const seed of seedsOfSuite(3, 8).map((one) => 100 * one + FIRST_SEED_WITH_CHAINS + (one % 10)))
-  randomizedTest(`U10 to U13: trials and repairs under edits, failures and crashes, seed ${seed}`, async () => {
-    assert.notEqual((await assertLinksHold(seed)).chainRequests, 0);
-  });
+  randomizedTest(
+    `U10 to U14: trials, repairs and repetitions under edits, failures and crashes, seed ${seed}`,
+    async () => {
+      assert.notEqual((await assertLinksHold(seed)).chainRequests, 0);
+    },
+  );
 
 test('U13: a repair does not request a time whose dead letter is retried during the request', async () => {
   await assertLinksHold(318);
