@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HOUR_MS } from '../../src/lib/base/time-units.ts';
 import type { CallbackRequest } from '../../src/node/rpc/callback-request.ts';
+import type { TaskId } from '../../src/tasks/task.ts';
 import { createTestServer } from '../api/http/test-server.ts';
 import { healFaults, waitFor, waitUntil } from './healing.ts';
 import { whyNotServing } from './nodes/node-liveness.ts';
@@ -28,8 +29,8 @@ async function run(world: NodeWorld, steps: Generator<void, void>): Promise<void
   }
 }
 
-/** Backfills the chain through the leader's HTTP API, and returns when the request is answered. */
-async function backfillChain(world: NodeWorld, hours: number, again: boolean): Promise<void> {
+/** Backfills the chain through the leader's HTTP API, and returns the response. */
+async function backfillChain(world: NodeWorld, hours: number, again: boolean): Promise<unknown> {
   const process = world.leader?.process;
   assert.ok(process);
   const server = createTestServer({ node: process.node, clock: process.clock });
@@ -41,11 +42,11 @@ async function backfillChain(world: NodeWorld, hours: number, again: boolean): P
     world,
     waitUntil(world, 5_000, () => (done === undefined ? 'no response' : null), 'does not respond'),
   );
-  assert.partialDeepStrictEqual(done, { done: hours * STEPS.length });
+  return done;
 }
 
-/** Starts three nodes with an hourly chain, which has succeeded for the last hours. */
-async function startChain(seed: number, hours: number): Promise<NodeWorld> {
+/** Starts three nodes and creates the chain. */
+async function startChain(seed: number, schedule: string): Promise<NodeWorld> {
   const world = new NodeWorld({ seed, file: null });
   world.target.isHealthy = true;
   healFaults(world);
@@ -54,21 +55,22 @@ async function startChain(seed: number, hours: number): Promise<NodeWorld> {
     waitUntil(world, SETTLE_MS, () => whyNotServing(world), 'does not serve'),
   );
   for (const [at, key] of STEPS.entries()) {
-    const { draft } = buildCreateTask(key, at === 0 ? '30 * * * *' : '@after', {
+    const { draft } = buildCreateTask(key, at === 0 ? schedule : '@after', {
       callback: { url: `http://target-0.test/${key}`, method: 'POST', headers: {}, body: '0' },
       ...(at > 0 && { after: STEPS.slice(at - 1, at) }),
     });
     void world.leader?.process?.node.submit({ type: 'PutTask', draft: { ...draft, key }, version: null }, { by: key });
     await run(world, waitFor(world, 500));
   }
-  await backfillChain(world, hours, false);
-  await run(world, waitFor(world, 2_000));
   return world;
 }
 
-/** Repeats the chain, and kills the leader at the first request or success of the dump, and again at that of the upload. */
+/** Repeats a chain that has succeeded, and kills the leader at the first request or success of each of two steps. */
 async function repeatChain(seed: number, hours: number, killsAt: 'request' | 'success') {
-  const world = await startChain(seed, hours);
+  const world = await startChain(seed, '30 * * * *');
+  const allRuns = { done: hours * STEPS.length };
+  assert.partialDeepStrictEqual(await backfillChain(world, hours, false), allRuns);
+  await run(world, waitFor(world, 2_000));
   const received: CallbackRequest[] = [];
   const succeeded: string[] = [];
   const early: string[] = [];
@@ -95,7 +97,7 @@ async function repeatChain(seed: number, hours: number, killsAt: 'request' | 'su
     if (killsAt === 'success') killLeader(step);
   };
   const lastMs = world.nowMs - (world.nowMs % HOUR_MS) - HOUR_MS / 2;
-  await backfillChain(world, hours, true);
+  assert.partialDeepStrictEqual(await backfillChain(world, hours, true), allRuns);
   await run(world, waitFor(world, SETTLE_MS));
 
   assert.deepEqual([...killed], ['dump', 'upload']);
@@ -121,3 +123,17 @@ for (const seed of SEEDS) {
     assert.ok(received.length - ids.size <= lostAttempts, 'only an attempt that was lost with its node is sent again');
   });
 }
+
+test('a repetition of a chain is refused while a run that was claimed before its due time is in flight', async () => {
+  const world = await startChain(SEEDS[0] ?? 0, '10 * * * * *');
+  world.target.responseKindOf = () => 'never';
+  const received: CallbackRequest[] = [];
+  world.onArrived = (request) => received.push(request);
+  await run(
+    world,
+    waitUntil(world, SETTLE_MS, () => (received.length === 0 ? 'no request' : null), 'sends nothing'),
+  );
+  await run(world, waitFor(world, 100));
+  assert.equal(world.committed.execution(received[0]?.taskId as TaskId, 1)?.state, 'held');
+  assert.partialDeepStrictEqual(await backfillChain(world, 1, true), { code: 'chain_busy' });
+});
