@@ -67,6 +67,8 @@ export class AlertChecker extends InvariantChecker {
       this.#changedAtMs.set(task, decision.atMs);
     const block = this.#blocks.get(task);
     if (block !== undefined && mayEndBlock(task, event)) block.latestMs = null;
+    const isUnlinked = event.type === 'TaskUpdated' && task.definition.after && event.definition.after === undefined;
+    if (block !== undefined && isUnlinked) this.#unblockedAtMs.set(task, decision.atMs);
   }
 
   #onChecked(task: ModelTask, { run, upstream }: UpstreamChecked, atMs: number): void {
