@@ -116,8 +116,13 @@ export class BackfillChecker extends InvariantChecker {
     if (only === undefined || !inheritsSchedule(task) || task.definition.after?.length !== 1) return;
     const [upstream, { firstRun, times, requestedAtMs }] = only;
     if (!times.includes(run.nominalMs) || Math.max(task.editedAtMs, upstream.editedAtMs) >= requestedAtMs) return;
-    if (upstream.state === 'cancelled' || findPendingBackfillRun(upstream, run.nominalMs) !== undefined) return;
-    const isRepeated = listDecidingRuns(upstream, run.nominalMs).some(({ repetition }) => repetition >= firstRun);
+    if (upstream.state === 'cancelled') return;
+    const pending = findPendingBackfillRun(upstream, run.nominalMs);
+    // Another backfill may have requested the time since, after the leader had read it.
+    if (pending !== undefined && pending.backfill?.firstRun !== firstRun) return;
+    const isRepeated =
+      pending !== undefined ||
+      listDecidingRuns(upstream, run.nominalMs).some(({ repetition }) => repetition >= firstRun);
     check(
       isRepeated === (event.isBlocked === true),
       isRepeated ? 'is taken back, although its upstream repetition counts' : 'outlasts its upstream repetition',
