@@ -22,18 +22,6 @@ test('U13: a repair does not request a time whose dead letter is retried during 
   await assertLinksHold(318);
 });
 
-test('U13: a repair does not request the time of a waiting run, although retention has deleted later runs', async () => {
-  await assertLinksHold(493200470);
-});
-
-test('U2: a repair leaves a due time that a task at its max_runs may regain', async () => {
-  await assertLinksHold(70176);
-});
-
-test('U1: a task that gets jitter at its max_runs does not regain the time of its last run', async () => {
-  await assertLinksMeet(910051, ['endedByMaxRuns']);
-});
-
 test('U1: a task that switches to `@after` with the same times keeps its overdue due times', async () => {
   await assertLinksHold(1005);
 });

@@ -134,6 +134,19 @@ test('no backfill takes a due time that a task at its max_runs regains if its wa
   for (const again of [false, true]) assert.equal(find(given, range(1, 4, { again })).count, 0, `again: ${again}`);
 });
 
+test('no backfill takes the time of a waiting run, although retention has deleted the runs after it', () => {
+  const given = hourly({ after: ['dump'] });
+  const { taskId } = given;
+  for (let run = 1; run <= 3; run += 1) given.after(HOUR_MS).claim();
+  const events = [
+    { type: 'ExecutionsWithdrawn', taskId, runs: [2, 3], takenThroughMs: null },
+    { type: 'HistoryPruned', taskId, runs: [2, 3], throughRun: 3 },
+  ] as const;
+  given.apply({ requires: [], events, by: 'retention' });
+  assert.deepEqual([...given.state.executions.values()].map(({ run }) => run), [1]);
+  for (const again of [false, true]) assert.equal(find(given, range(1, 2, { again })).count, 0, `again: ${again}`);
+});
+
 test('a backfill does not repeat due times that the regular schedule will send after a backward clock step', () => {
   const given = hourly();
   const { taskId, task, nowMs } = given;

@@ -10,7 +10,7 @@ import { checkSuccessDeadline, decideSuccessDeadline } from '../../../src/tasks/
 import { findLastReplanMs } from '../../../src/tasks/occurrences/backfill.ts';
 import { scanBackfillDueTimes } from '../../../src/tasks/occurrences/backfill-times.ts';
 import { replanAfterCalendarChange } from '../../../src/tasks/occurrences/calendar-change.ts';
-import { nextRegularDueMs } from '../../../src/tasks/occurrences/due-times.ts';
+import { findDueTimeFreedBySkip, nextRegularDueMs } from '../../../src/tasks/occurrences/due-times.ts';
 import { listOverdueOccurrences } from '../../../src/tasks/occurrences/schedule-change.ts';
 import { decideBacklogWait } from '../../../src/tasks/retries/backlog-policy.ts';
 import { isVisibleToClients } from '../../../src/tasks/runs/preclaim.ts';
@@ -594,4 +594,12 @@ test('an edit that carries an overdue run adds no jittered run from before the e
     given.after(8).claim();
     assert.equal(given.task.nextAtMs, plannedMs);
   }
+});
+
+test('a task that gets jitter at its max_runs does not regain the time of its last run', () => {
+  const given = new Scenario().create({ schedule: '@hourly', after: ['dump'], maxRuns: 1 }).after(HOUR_MS);
+  given.claim();
+  assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { jitterMs: HOUR_MS / 2 } }), null);
+  const regainedMs = findDueTimeFreedBySkip(given.task, given.run(1), planner) ?? 0;
+  assert.equal(planner.nominalMs(given.task.definition.schedule, regainedMs), START_MS + 2 * HOUR_MS);
 });
