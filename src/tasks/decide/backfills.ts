@@ -2,7 +2,7 @@
 
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { ExecutionRequested } from '../evolve/event.ts';
-import { type Execution, formatRepeatedExecutionId, formatScheduledExecutionId } from '../execution.ts';
+import { type Execution, formatRepeatedExecutionId, formatScheduledExecutionId, nominalMsOf } from '../execution.ts';
 import { BACKFILLS_MAX } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { findLastReplanMs, nextBackfillRun } from '../occurrences/backfill.ts';
@@ -51,7 +51,11 @@ export function decideBackfill(
 /** Creates the run that follows a backfill's waiting run, when that starts or ends. Returns null if it is the last. */
 export function continueBackfill(task: Task, previous: Execution, planner: SchedulePlanner): ExecutionRequested | null {
   const { backfill, scheduledAtMs, requestedBy } = previous;
-  const found = backfill && nextBackfillRun(backfill.left, task, planner);
+  // An edit of `jitter` can delay a time that the backfill has passed into its remaining range.
+  const passedMs = Math.min(scheduledAtMs, nominalMsOf(previous));
+  let found = backfill && nextBackfillRun(backfill.left, task, planner);
+  while (found != null && planner.nominalMs(task.definition.schedule, found.scheduledAtMs) <= passedMs)
+    found = nextBackfillRun(found.left, task, planner);
   if (found == null) return null;
   const { repetition, ...next } = found;
   const plan = { ...backfill, ...next, sinceMs: scheduledAtMs + 1 };

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { decideChange } from '../../../src/tasks/decide/decide.ts';
+import { nominalMsOf } from '../../../src/tasks/execution.ts';
 import { listLedgerPageKeys } from '../../../src/tasks/ledger/ledger.ts';
 import { buildOccurrenceHistory } from '../../../src/tasks/ledger/ledger-history.ts';
 import { BACKFILLS_MAX } from '../../../src/tasks/limits.ts';
@@ -143,8 +144,21 @@ test('no backfill takes the time of a waiting run, although retention has delete
     { type: 'HistoryPruned', taskId, runs: [2, 3], throughRun: 3 },
   ] as const;
   given.apply({ requires: [], events, by: 'retention' });
-  assert.deepEqual([...given.state.executions.values()].map(({ run }) => run), [1]);
+  assert.deepEqual(
+    [...given.state.executions.values()].map(({ run }) => run),
+    [1],
+  );
   for (const again of [false, true]) assert.equal(find(given, range(1, 2, { again })).count, 0, `again: ${again}`);
+});
+
+test('a backfill sends no time twice if the task gets jitter meanwhile', () => {
+  const given = hourly();
+  backfill(given, range(-4, 0));
+  given.claimAttempt(1);
+  assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { jitterMs: HOUR_MS / 2 } }), null);
+  startRuns(given);
+  const hours = given.task.openRuns.map((run) => (nominalMsOf(given.run(run)) - START_MS) / HOUR_MS);
+  assert.deepEqual(hours.slice(0, 3), [-4, -3, -2]);
 });
 
 test('a backfill does not repeat due times that the regular schedule will send after a backward clock step', () => {
