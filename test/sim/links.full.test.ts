@@ -37,3 +37,15 @@ test('U1 to U8: over hours of outages, blocked tasks alert unless their blocker 
 test('U4 and U7: overdue times are skipped after a job pause, as a span, and by a later release', async () => {
   await assertLinksMeet(263, ['skipsAfterJobPause', 'skippedSpans', 'supersededSkips']);
 });
+
+test('U11 to U14: trials and backfills are stopped, blocked and replaced, and a repair keeps the ids', async () => {
+  await assertLinksMeet(2016, [
+    'cancelledTrialRuns',
+    'blockedRepetitions',
+    'withdrawnRepetitions',
+    'deadLettersAfterStop',
+    'replacedBackfillRuns',
+    'keptIds',
+    'keptRepetitionIds',
+  ]);
+});

@@ -25,15 +25,17 @@ test('U7: a PUT that races with a change of the upstream schedule keeps the new 
   assert.ok(inheritedUpdates > 0 && released > 0);
 });
 
-test('U10 to U13: trials and repairs meet due times, outside tasks and retries', async () => {
-  await assertLinksMeet(136, [
+test('U10 to U14: trials, repairs and repetitions meet due times, outside tasks and retries', async () => {
+  await assertLinksMeet(181102538, [
     'trialReleases',
     'trialReleasesByOutsideTasks',
-    'cancelledTrialRuns',
     'dueTimesDuringChains',
     'repairReleases',
     'replacedDeadLetters',
     'retriesOfRepairedRuns',
+    'orderedRepetitions',
+    'busyRepetitions',
+    'repeatedStoppedTimes',
   ]);
 });
 

@@ -166,10 +166,12 @@ export class BackfillChecker extends InvariantChecker {
 }
 
 const isHeld = (task: ModelTask, { nominalMs }: ModelRun): boolean =>
-  findPendingBackfillRun(task, nominalMs) !== undefined;
+  findPendingBackfillRun(task, nominalMs)?.backfill?.times.includes(nominalMs) === true;
 
 /** A run is live if it is open, or if a retry can open it. Nothing is live beside a success of its own repetition. */
 function checkOneLiveRun(task: ModelTask, nominalMs: number, runs: readonly ModelRun[]): void {
+  // After an edit, a backfill follows the new schedule, whose times its request has not examined.
+  if (runs.some(({ backfill }) => backfill?.times.includes(nominalMs) === false)) return;
   const live = runs.filter((run) => isOpen(run) || (isDeadLetter(run) && !isHeld(task, run)));
   const successes = runs.filter(({ state }) => state === 'succeeded');
   const rivals = [...live, ...successes.filter((one) => live.some(({ repetition }) => repetition <= one.repetition))];

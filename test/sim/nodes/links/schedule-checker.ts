@@ -127,6 +127,9 @@ export class ScheduleChecker extends InvariantChecker {
     const { source, sinceMs = atMs } = this.#inheritances.get(task) ?? {};
     if (source === undefined || source !== this.#findSource(task)) return false;
     const others = [task, source].flatMap((one) => this.#relinks.get(one) ?? []).filter((one) => one !== decision);
+    // So is a completed task that another decision has just reopened.
+    const isReopenedHere = decision.events.some((one) => one.type === 'TaskUpdated' && one.taskId === task.taskId);
+    if (!isReopenedHere && task.reopenedAtMs >= atMs - CONCURRENT_MS) return false;
     return Math.max(sinceMs, ...others.map((one) => one.atMs)) < atMs - CONCURRENT_MS && lags(task, source);
   }
 

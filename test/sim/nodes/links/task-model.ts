@@ -330,7 +330,7 @@ function applyRunEvent(task: ModelTask, run: ModelRun, event: TaskEvent, atMs: n
       return;
     case 'ExecutionClaimed':
     case 'AttemptClaimed':
-      if (run.trigger === 'backfill' && !run.hasAttempt)
+      if (run.backfill?.times.includes(run.nominalMs) && !run.hasAttempt)
         for (const dead of listRunsOfTime(task, run.nominalMs).filter(isDeadLetter)) dead.isRepaired = true;
       run.state = 'claimed';
       run.hasAttempt = true;
