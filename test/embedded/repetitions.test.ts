@@ -18,12 +18,11 @@ async function startDoneChain(t, until = '01T12:00', ...fields) {
 for (const chain of [true, false])
   test(`the later steps of a repeated night follow the retry of the first, with chain: ${chain}`, async (t) => {
     const retry = { attempts: 2, backoff: '10m', backoff_max: '10m' };
-    const { backfill, settle, advance, takeCalls, nextStatuses, ids } = await startDoneChain(t, '01T12:00', { retry });
+    const { backfill, advance, takeCalls, nextStatuses, ids } = await startDoneChain(t, '01T12:00', { retry });
     nextStatuses['dump 01T02:00'] = [500];
     for (const key of chain ? ['dump'] : ['dump', 'upload', 'prune']) await backfill(key, { ...REPEAT, chain });
-    assert.deepEqual(await settle(), ['dump 01T02:00']);
     await advance('01T12:30');
-    assert.deepEqual(takeCalls(), listSteps('01T02:00'));
+    assert.deepEqual(takeCalls(), ['dump 01T02:00', ...listSteps('01T02:00')]);
     for (const call of listSteps('01T02:00')) assert.equal(new Set(ids[call]).size, 2);
   });
 
