@@ -75,6 +75,16 @@ for (const key of ['dump', 'upload'])
     assert.deepEqual(await settle(), listSteps('04T02:00'));
   });
 
+test('a restored task does not send a time again that was moved to before its cancellation', async (t) => {
+  const { put, advance, backfill, client, takeCalls, url } = await startRepairs(t);
+  await put('weekly', { schedule: '0 17 * * 0', otherwise: 'previous_workday' });
+  await advance('05T18:00');
+  assert.deepEqual(takeCalls(), ['weekly 05T17:00']);
+  const { id } = await client().cancel({ key: 'weekly' });
+  assert.ok((await fetch(`${url()}/v1/tasks/${id}/restore`, { method: 'POST' })).ok);
+  assert.partialDeepStrictEqual(await backfill('weekly', { from: '2027-03-05' }), { runs: 0, unknown: 1 });
+});
+
 test('a step that jitter delays past the next time of the first step belongs to its own night', async (t) => {
   const { put, advance, backfill, settle, statuses, runs, takeCalls } = await startRepairs(t);
   await put('dump', { schedule: '0 * * * *' });
