@@ -7,16 +7,16 @@ import { assertRefused, listKeys, startChains } from './chain-fixture.ts';
 
 const listStates = ({ json }) => json.steps.map(({ key, run }) => `${key} ${run?.state ?? 'none'}`);
 
-test('a task without links costs no read of runs', async (t) => {
+test('a healthy task costs no dry run', async (t) => {
   const { inject, node } = createTestServer();
   await inject('PUT', '/v1/tasks/key:alone', { json: YEARLY_TASK });
   await inject('POST', '/v1/tasks/key:alone/run');
   const read = t.mock.method(node, 'read');
   const { json } = await inject('GET', '/v1/tasks/key:alone/chain');
-  assert.partialDeepStrictEqual(json, { time: null, steps: [{ key: 'alone', run: null }] });
+  assert.partialDeepStrictEqual(json, { time: null, steps: [{ key: 'alone', run: null }], advice: null });
   assert.deepEqual(
     read.mock.calls.map((call) => call.arguments[0]),
-    ['taskSummary', 'chain'],
+    ['taskSummary', 'chain', 'occurrences', 'executions'],
   );
 });
 
