@@ -3,7 +3,7 @@ import type { MissedDueTimes } from '../../../../store/state/projection-protocol
 import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
 import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
-import type { TaskId, TaskRecord } from '../../../../tasks/task.ts';
+import type { DueSpan, TaskId, TaskRecord } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';
 import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
@@ -32,15 +32,16 @@ import type { BodyOf } from '../../responses/checked-json.ts';
 import { missedRunsSchema, pageSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
+import { createRangeTrimmer, type RangeTrimmer } from './still-missed.ts';
 
-/** /v1/missed: the due times of all tasks that were skipped, so that a user can backfill some of them. */
+/** /v1/missed: the due times of all tasks that were skipped and not sent since, so that a user can backfill some of them. */
 
 export const listMissedRoute = defineRoute({
   id: 'listMissed',
   method: 'GET',
   path: '/v1/missed',
   summary:
-    'List the due times of all tasks that the misfire policy skipped, most recent first (only among the 50 events that each task keeps); a `target_down` range can include runs that failed',
+    'List the due times of all tasks that the misfire policy skipped and that have not been sent since, most recent first (only among the 50 events that each task keeps); a `target_down` range can include runs that failed',
   query: buildPageQuerySchema(EXECUTION_PAGE_LIMITS, {
     task_id: optionalText(19, 'The id of a task.'),
     ...NAME_FILTER_PARAMETERS,
@@ -56,7 +57,7 @@ export const listMissedRoute = defineRoute({
   }),
   success: {
     status: 200,
-    description: 'One page. With a filter, a page can be shorter than `limit` even if more pages follow.',
+    description: 'One page. It can be shorter than `limit` even if more pages follow.',
     schema: pageSchema(missedRunsSchema),
   },
   errors: ['cursor_refused'],
@@ -73,11 +74,9 @@ export const listMissedRoute = defineRoute({
     if (until === null) return fieldError('validation_failed', '/until', INVALID_TIME_BOUND_MESSAGE);
     const end = until === undefined ? null : { atMs: toUtcMs(until), taskId: '1' as TaskId, fromMs: 0 };
     const after = page.value.after ?? end;
-    const isFiltered = (taskId ?? key ?? tag ?? reason ?? app ?? job ?? name ?? target.value) !== undefined;
-    const scanned = isFiltered ? EXECUTION_PAGE_ITEMS_MAX : limit;
     const read = await node.read(
       'missed',
-      { after, limit: scanned + 1 },
+      { after, limit: EXECUTION_PAGE_ITEMS_MAX + 1 },
       { consistency: parseConsistency(query), signal },
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
@@ -93,9 +92,22 @@ export const listMissedRoute = defineRoute({
         (reason === undefined || findRecord(row)?.reason === reason),
     );
     const resumeCursor = through === null || recent.length < rows.length ? null : encodeMissedRunsCursor(through);
+    const trimmers = new Map<TaskId, RangeTrimmer>();
+    const listed: ListedRange[] = [];
+    for (const one of matching) {
+      if (listed.length > limit) break;
+      const trim = trimmers.get(one.task.taskId) ?? (await createRangeTrimmer(one.task, node));
+      if ('failed' in trim) {
+        if (trim.code === 'task_not_found') continue;
+        return trim;
+      }
+      trimmers.set(one.task.taskId, trim);
+      const left = trim(one.row);
+      if (left !== null) listed.push({ ...one, left });
+    }
     return buildPageResponse(
       missedRunsSchema,
-      matching,
+      listed,
       limit,
       missedJson,
       ({ row }) => encodeMissedRunsCursor(row),
@@ -104,17 +116,20 @@ export const listMissedRoute = defineRoute({
   },
 });
 
+/** `left` is the part of the row that is still missed. */
+type ListedRange = WithTask<MissedDueTimes> & { readonly left: DueSpan };
+
 const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): TaskRecord | undefined =>
   task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs);
 
-function missedJson(row: WithTask<MissedDueTimes>): BodyOf<typeof missedRunsSchema> {
-  const { task, row: missed } = row;
+function missedJson(row: ListedRange): BodyOf<typeof missedRunsSchema> {
+  const { task, row: missed, left } = row;
   const { reason, nominalMs, hasFailedRun } = findRecord(row) ?? {};
   return {
     task: toTaskReference(task),
     at: toTimestamp(missed.atMs),
-    from: toTimestamp(missed.fromMs),
-    through: toTimestamp(missed.throughMs),
+    from: toTimestamp(left.fromMs),
+    through: toTimestamp(left.throughMs),
     nominal_at: nominalMs === undefined ? undefined : toTimestamp(nominalMs),
     reason,
     has_failed_run: hasFailedRun,
