@@ -36,8 +36,9 @@ function assertRanInOrder(calls: readonly string[]): void {
 }
 
 /** The dump of the first night fails. Its target then recovers. */
-async function startBlockedChain(t: TestContext) {
+async function startBlockedChain(t: TestContext, skipped?: string) {
   const node = await startChainNode(t);
+  if (skipped !== undefined) await node.client.skip({ key: skipped });
   node.statuses.set('dump', 400);
   await node.clock.advance('121m');
   node.statuses.clear();
@@ -96,10 +97,10 @@ describe('a chain in the dashboard', () => {
   });
 
   test('the main button of a blocked task repairs the night, and the dead letter shows that', async (t) => {
-    const { url, clock, calls, ids, pageOf } = await startBlockedChain(t);
+    const { url, clock, calls, ids, pageOf } = await startBlockedChain(t, 'summary');
     const { page, pageErrors } = await openPage(t, browser, pageOf('prune'));
     await waitForStep(page, 'dump', 'failed');
-    await waitForStep(page, 'summary', 'blocked');
+    await waitForStep(page, 'prune', 'blocked');
     await mainButton(page, 'Repair …').waitFor();
     await assertAccessible(page, 'the page of a blocked task');
     assert.equal(await page.getByRole('button', { name: /^Run (now|out of order)/ }).count(), 0);
@@ -108,16 +109,16 @@ describe('a chain in the dashboard', () => {
     await page.keyboard.press('Escape');
 
     await mainButton(page, 'Repair …').click();
-    assert.deepEqual(await readList(page, 'Steps to start'), ['dump']);
+    assert.deepEqual(await readList(page, 'Steps to start'), ['dump', 'summary']);
     await start(page);
     await clock.advance('1m');
     assertRanInOrder(calls);
 
     await page.goto(`${pageOf('dump')}/runs/1`);
-    await page.getByText('Failed, and replaced by a repair of the chain.').waitFor();
+    await page.getByText('Failed, and replaced by a backfill.').waitFor();
     assert.equal(await page.getByRole('button', { name: /^Retry/ }).count(), 0);
     await page.goto(`${url}/debug#actor=run:${ids.get('dump')}/1`);
-    await page.getByText('Run 1 failed, and a repair of its chain replaced it').first().waitFor();
+    await page.getByText('Run 1 failed, and a backfill replaced it').first().waitFor();
     assert.deepEqual(pageErrors, []);
   });
 
@@ -144,30 +145,73 @@ describe('a chain in the dashboard', () => {
     assert.deepEqual(pageErrors, []);
   });
 
-  test('the advice for a missed step that runs after another is a repair, and not a manual run', async (t) => {
-    const { client, clock, pageOf } = await startChainNode(t);
-    await client.skip('key:upload');
+  test('the main button retries a first step in backoff, and each step runs once', async (t) => {
+    const { client, clock, statuses, calls, pageOf } = await startChainNode(t);
+    await client.update('key:dump', { retry: { attempts: 5, backoff: '6h', backoff_max: '6h' } });
+    statuses.set('dump', 500);
     await clock.advance('121m');
-    const { page } = await openPage(t, browser, pageOf('prune'));
-    const health = page.getByRole('region', { name: 'Health' });
-    await health.getByText('Repair the chain, which runs upload and the other missing steps in order.').waitFor();
+    statuses.clear();
+    calls.length = 0;
+    const { page } = await openPage(t, browser, pageOf('dump'));
+    await mainButton(page, 'Retry run 1').waitFor();
+    assert.equal(await page.getByRole('button', { name: 'Run now' }).count(), 0);
+    await mainButton(page, 'Retry run 1').click();
+    await page.getByText('Retry requested.').waitFor();
+    await clock.advance('20h');
+    assertRanInOrder(calls);
+    await mainButton(page, 'Run now').waitFor();
   });
 
-  test('after a stopped repair, the advice offers no retry of the run that it has replaced', async (t) => {
-    const { client, clock, statuses, pageOf } = await startChainNode(t);
-    statuses.set('dump', 400);
-    await clock.advance('27h');
+  test('the main button of a failed trial runs the chain from its failed step', async (t) => {
+    const { client, clock, statuses, calls, pageOf } = await startChainNode(t);
+    statuses.set('prune', 400);
+    await client.run('key:dump', { chain: true });
+    await clock.advance('1m');
+    statuses.clear();
+    calls.length = 0;
+    const { page } = await openPage(t, browser, pageOf('prune'));
+    await mainButton(page, 'Run the chain from here …').click();
+    await start(page);
+    await clock.advance('1m');
+    assert.deepEqual(calls, ['prune', 'summary']);
+  });
+
+  test('a running first step has no main button, and once it is stopped and paused, that sends it again', async (t) => {
+    const { url, client, clock, statuses, calls, pageOf } = await startChainNode(t);
+    await client.update('key:dump', { completion: 'report', timeout: '1h' });
     statuses.set('dump', 202);
-    const { page } = await openPage(t, browser, pageOf('upload'));
-    const health = page.getByRole('region', { name: 'Health' });
-    await health.getByText(/^Retry run 2 of/).waitFor();
-    await client.update('key:dump', { overlap: 'queue', completion: 'report' });
-    await client.run('key:dump', { body: 'holds the repair' });
-    await client.backfill('key:dump', { chain: true, failed: true, from: '2027-01-01' });
-    await client.stopBackfill('key:dump');
-    await clock.advance('1s');
-    await page.reload();
-    await health.getByText('Repair the chain, which runs dump and the other missing steps in order.').waitFor();
+    await clock.advance('121m');
+    const { page } = await openPage(t, browser, pageOf('dump'));
+    await waitForStep(page, 'prune', 'waiting for upstream');
+    assert.equal(await mainButton(page, '').count(), 0);
+    await fetch(`${url}/v1/tasks/key:dump/executions/1/cancel`, { method: 'POST' });
+    await client.update('key:dump', { completion: 'response' });
+    await client.pause('key:dump');
+    statuses.clear();
+    calls.length = 0;
+    await mainButton(page, 'Send again …').click();
+    await page.getByRole('dialog').getByText('Check the target of dump first').waitFor();
+    await page.getByRole('dialog').getByText('it is resumed first').waitFor();
+    await start(page);
+    await clock.advance('1m');
+    assertRanInOrder(calls);
+  });
+
+  test('the Missed list loses the times that it has backfilled', async (t) => {
+    const { url, client, clock, statuses, calls } = await startChainNode(t, { dump: [], upload: ['dump'] });
+    statuses.set('dump', 400);
+    await clock.advance('121m');
+    statuses.clear();
+    await clock.advance('24h');
+    await client.retry(await client.execution('key:dump', 1));
+    await clock.advance('1m');
+    calls.length = 0;
+    const { page } = await openPage(t, browser, `${url}/#/missed`);
+    await press(page, 'Backfill all');
+    await press(page, 'Backfill 1 run');
+    await page.getByText('No missed runs', { exact: true }).waitFor();
+    await clock.advance('1m');
+    assert.deepEqual(calls, ['upload']);
   });
 
   test('the dialog of a repair names both a step that is left out, and the omitted times of another', async (t) => {
@@ -183,7 +227,7 @@ describe('a chain in the dashboard', () => {
     await clock.advance('7h');
     await client.resume('key:report');
     const { page } = await openPage(t, browser, pageOf('dump'));
-    await pressInPanel(page, 'Repair …');
+    await mainButton(page, 'Repair …').click();
     assert.deepEqual(await readList(page, 'Steps that are left out'), ['upload is paused']);
     assert.equal(await page.getByText('Resume each paused step to let it run.').count(), 1);
     assert.deepEqual(await readList(page, 'Steps to start'), ['dump', 'report']);

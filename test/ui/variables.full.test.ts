@@ -90,14 +90,13 @@ test('the editor sets and clears the alert threshold, and the task’s page coun
 });
 
 test('the advice for a missed upstream run with variables is a repair, which sends the missed day', async (t) => {
-  const { page, pageErrors, pageOf, client, clock, calls, dumpUrl, button, health } = await start(t);
+  const { page, pageErrors, pageOf, client, clock, calls, dumpUrl, button } = await start(t);
   await client.update('key:dump', { variables: 'url', callback: { url: `${dumpUrl}?day=${YESTERDAY}` } });
   await client.pause('key:dump');
   await clock.advance('4h');
   await client.resume('key:dump');
   await page.goto(pageOf('upload'));
-  await health.getByText('Repair the chain, which runs dump').waitFor();
-  await button('Repair …').first().click();
+  await button('Repair …').click();
   await button('Start').click();
   await page.getByRole('dialog').waitFor({ state: 'detached' });
   await clock.advance('1m');

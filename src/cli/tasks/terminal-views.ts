@@ -35,7 +35,7 @@ export function formatRunState(
 export function describeSupersededRuns(runs: readonly ReceivedRun[]): readonly string[] {
   const byCause = Map.groupBy(
     runs.filter(({ counts_as }) => counts_as === 'failed'),
-    ({ repaired }) => (repaired ? 'replaced by a repair of the chain' : 'not retried: the next run was due'),
+    ({ repaired }) => (repaired ? 'replaced by a backfill' : 'not retried: the next run was due'),
   );
   return [...byCause].map(
     ([cause, failed]) =>

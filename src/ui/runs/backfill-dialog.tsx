@@ -12,11 +12,12 @@ import { FailedRunsCheckbox } from './failed-runs-checkbox.tsx';
 interface BackfillDialogProps {
   readonly client: ApiClient;
   readonly rows: readonly MissedRuns[];
+  readonly onQueued: () => void;
   readonly onClose: () => void;
 }
 
 /** Counts the missed due times that have not run since, and backfills them after confirmation. */
-export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
+export function BackfillDialog({ client, rows, onQueued, onClose }: BackfillDialogProps) {
   const [state, setState] = useState<'counting' | 'asking' | 'busy' | 'done'>('counting');
   const [runs, setRuns] = useState(0);
   const [unknown, setUnknown] = useState(0);
@@ -49,6 +50,7 @@ export function BackfillDialog({ client, rows, onClose }: BackfillDialogProps) {
       }
     }
     setState(isDryRun ? 'asking' : 'done');
+    if (!isDryRun) onQueued();
   };
   useEffect(() => void backfill(true), [sendsFailed]);
   useEffect(() => () => closed.abort(), []);

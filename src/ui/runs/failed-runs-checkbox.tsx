@@ -13,6 +13,6 @@ export const FailedRunsCheckbox = ({ checked, disabled = false, onChange }: Fail
       disabled={disabled}
       onChange={(event) => onChange(event.currentTarget.checked)}
     />
-    Also send failed runs. Their target may have done the work.
+    Also send failed runs, in place of their dead letters. Their target may have done the work.
   </label>
 );

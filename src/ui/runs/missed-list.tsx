@@ -27,7 +27,7 @@ const FALLBACK_POLL_INTERVAL_MS = 15_000;
 
 const canBackfill = ({ task }: MissedRuns): boolean => task.state !== 'paused' && task.state !== 'cancelled';
 
-/** Lists the missed due times. A row stays listed after a backfill, but its due times do not run twice. */
+/** Lists the due times that are still missed. */
 export function MissedList({ page: { client, events }, filter, cursors }: RunListProps) {
   const position = getPagePosition(runsUrl(filter, 'missed'), cursors);
   const { from, to, ...shared } = toSharedQuery(filter, Date.now());
@@ -38,7 +38,8 @@ export function MissedList({ page: { client, events }, filter, cursors }: RunLis
   useReloadOnEvent(events, ({ kind }) => kind === 'DueTimesSkipped', reload);
   const isEditor = useHasRole('editor');
   const renderBackfill = (rows: readonly MissedRuns[], text: string, label?: string) => {
-    const open = (): void => openDialog((close) => <BackfillDialog client={client} rows={rows} onClose={close} />);
+    const open = (): void =>
+      openDialog((close) => <BackfillDialog client={client} rows={rows} onQueued={reload} onClose={close} />);
     return isEditor && rows.length > 0 ? (
       <Button label={label} disabled={!current} onClick={open}>
         {text}

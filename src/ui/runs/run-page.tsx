@@ -31,7 +31,7 @@ import { DiagnosisAlert } from '../tasks/diagnosis-alert.tsx';
 import { AttemptList, NextAttempt, RunBadge, RunRequester, TriggerBadges } from '../tasks/executions.tsx';
 import { getJobPayload, JobHeartbeats, JsonPanel, PriorityAndGroup } from '../tasks/job-panels.tsx';
 import { MailFacts } from '../tasks/mail-facts.tsx';
-import { DiscardDialog, isDiscardable, isRetryable } from '../tasks/task-actions.tsx';
+import { DiscardDialog, isDiscardable } from '../tasks/task-actions.tsx';
 import { getParentPage } from '../tasks/task-page.tsx';
 import { describeOpenAttempt, useSender } from './open-attempt.ts';
 import { describeRunStart } from './run-delays.ts';
@@ -188,7 +188,7 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
   return (
     <div class="stack">
       <div class="buttons">
-        {isEditor && isRetryable(execution) ? (
+        {isEditor && (execution.state === 'failed' || execution.state === 'waiting') ? (
           <Button {...(!isForced && { kind: 'main' })} disabled={busy} onClick={() => void act('retry')}>
             {isForced ? 'Run without waiting' : 'Retry'}
           </Button>

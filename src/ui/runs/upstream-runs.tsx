@@ -5,7 +5,6 @@ import { Badge } from '../components/badge.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { Panel } from '../components/panel.tsx';
 import { runUrl } from '../route.ts';
-import { UpstreamAdvice } from '../tasks/upstream-advice.tsx';
 import { useUpstreamTask } from '../tasks/upstream-task.ts';
 import { awaitsUpstream, isTrialRun, listUnmetUpstream, type UpstreamRun } from './upstream-wait.ts';
 
@@ -23,11 +22,10 @@ interface UpstreamRunsProps {
 }
 
 /** Lists the runs that a run waits or has waited for. */
-export function UpstreamRuns({ client, task: { namespace }, run }: UpstreamRunsProps) {
+export function UpstreamRuns({ client, task: { id, namespace }, run }: UpstreamRunsProps) {
   const { upstream = [] } = run;
   if (upstream.length === 0) return null;
   const unmet = listUnmetUpstream(run);
-  const blocker = awaitsUpstream(run) ? (unmet.find(({ state }) => state !== 'pending') ?? unmet[0]) : undefined;
   return (
     <Panel
       title="Upstream runs"
@@ -41,10 +39,13 @@ export function UpstreamRuns({ client, task: { namespace }, run }: UpstreamRunsP
             <UpstreamRunItem key={match.key} client={client} namespace={namespace} match={match} />
           ))}
         </ul>
-        {blocker === undefined ? null : isTrialRun(run) ? (
+        {!awaitsUpstream(run) || unmet.length === 0 ? null : isTrialRun(run) ? (
           <p>This run starts when these runs have succeeded, and is cancelled if one of them fails.</p>
         ) : (
-          <UpstreamAdvice client={client} namespace={namespace} blocker={blocker.key} runs={[run]} />
+          <p>
+            This run starts when these runs have succeeded. If one has failed,{' '}
+            <a href={`#/tasks/${id}`}>the task’s page</a> offers the repair.
+          </p>
         )}
         {run.released_at != null && unmet.length > 0 ? <p>A user started this run without waiting.</p> : null}
       </div>

@@ -40,9 +40,7 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
       )}
       {execution.counts_as === 'failed' ? (
         <p class="small quiet">
-          {execution.repaired
-            ? 'Failed, and replaced by a repair of the chain.'
-            : 'Failed, not retried: the next run was due.'}
+          {execution.repaired ? 'Failed, and replaced by a backfill.' : 'Failed, not retried: the next run was due.'}
         </p>
       ) : null}
       {deadline_at == null || isJob ? null : (

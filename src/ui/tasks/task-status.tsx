@@ -2,7 +2,6 @@ import type { ComponentChildren } from 'preact';
 import { formatDuration } from '../../lib/text/format-duration.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { describeMissingUpstream } from '../../tasks/upstream/upstream.ts';
-import type { ApiClient } from '../api/client.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
 import { isolateBidi } from '../components/names.ts';
@@ -12,19 +11,17 @@ import { useNow } from '../components/timestamp.tsx';
 import { limitUrl, targetUrl } from '../route.ts';
 import { WaitCause } from '../runs/wait-cause.tsx';
 import { describeHealthCause, type Subject } from './health-cause.ts';
-import { UpstreamAdvice } from './upstream-advice.tsx';
 
 const adviseOnMissingUpstream = (key: string | undefined): string =>
   `${describeMissingUpstream(key && isolateBidi(key))}. Create it again and retry the run, or change “Runs after”`;
 
 interface TaskStatusProps {
-  readonly client: ApiClient;
   readonly task: TaskWithHealth;
   readonly runs: readonly Execution[];
 }
 
 /** Explains why a task is not healthy, and what its queued runs wait for. Renders nothing if there is neither. */
-export function TaskStatus({ client, task, runs }: TaskStatusProps) {
+export function TaskStatus({ task, runs }: TaskStatusProps) {
   const nowMs = useNow();
   const { health, health_since, health_cause } = task;
   const queued = [task, ...runs].flatMap((one) => one.queued ?? []);
@@ -59,9 +56,6 @@ export function TaskStatus({ client, task, runs }: TaskStatusProps) {
               queued {formatDuration(Math.max(0, nowMs - Date.parse(oldest.since)))}{' '}
               <WaitCause reason={oldest.reason} name={oldest.name} />.
             </p>
-          )}
-          {health_cause?.upstream === undefined ? null : (
-            <UpstreamAdvice client={client} namespace={task.namespace} blocker={health_cause.upstream} runs={runs} />
           )}
           {health_cause?.long_requests && <p>{LONG_REQUEST_ADVICE[health_cause.long_requests]}</p>}
         </div>

@@ -23,3 +23,7 @@ export const WriteWarnings = ({ warnings, onDismiss }: WriteWarningsProps) =>
       ))}
     </Alert>
   );
+
+/** Shows why the node cannot offer the repair of a broken time. */
+export const AdviceWarnings = ({ warnings = [] }: { readonly warnings: readonly string[] | undefined }) =>
+  warnings.map((warning) => <Alert key={warning} kind="warn" title={formatSentence(warning)} />);

@@ -6,13 +6,13 @@ import { Button } from '../../components/button.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { escapeBidiOverrides } from '../../components/names.ts';
 import { pluralize } from '../../components/numbers.ts';
-import { formatDateTimeWithZone } from '../../components/relative-time.ts';
 import { formatSentence } from '../write-warnings.tsx';
 import { type ChainPlan, type ChainRequest, planChainRequest, sendChainRequest } from './chain-requests.ts';
 
-const EXPLANATIONS: Readonly<Record<ChainRequest['kind'], string>> = {
+const EXPLANATIONS: Readonly<Partial<Record<ChainRequest['kind'], string>>> = {
   trial: 'Each step runs once, after its upstream steps have succeeded. The scheduled runs still take place.',
-  repair: 'Waiting steps continue by themselves. Steps that have succeeded do not run again.',
+  repair: 'Runs that have failed or were missed are sent, and waiting runs continue. No success is repeated.',
+  again: 'The run was stopped, or its outcome is unknown. Only this task is sent again, and waiting runs continue.',
 };
 
 interface ChainDialogProps {
@@ -23,9 +23,9 @@ interface ChainDialogProps {
   readonly onClose: () => void;
 }
 
-/** Shows what a trial or a repair would start and leave out, or why it is refused, before the user confirms it. */
+/** Shows what a request would start and leave out, or why it is refused, before the user confirms it. */
 export function ChainDialog({ client, request, onStarted, onClose }: ChainDialogProps) {
-  const [plan, setPlan] = useState<ChainPlan | null>(null);
+  const [plan, setPlan] = useState<ChainPlan | 'checking' | null>('checking');
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [isBusy, setBusy] = useState(false);
   useEffect(() => {
@@ -39,15 +39,20 @@ export function ChainDialog({ client, request, onStarted, onClose }: ChainDialog
     if (result.ok) onStarted(result.value.warnings ?? []);
     else setProblem(result.problem);
   };
-  const mayStart = problem === null && plan !== null && plan.steps.length > 0;
+  const mayStart = problem === null && plan !== 'checking' && plan?.steps.length !== 0;
   return (
-    <Dialog title={formatTitle(request)} onClose={onClose}>
+    <Dialog title={request.question ?? request.label} onClose={onClose}>
       {problem !== null ? (
-        <Refusal request={request} problem={problem} />
-      ) : plan === null ? (
+        <ProblemAlert problem={{ ...problem, detail: problem.detail && formatSentence(problem.detail) }} />
+      ) : plan === 'checking' ? (
         <p class="quiet">Checking the steps …</p>
       ) : (
-        <Plan plan={plan} explanation={EXPLANATIONS[request.kind]} />
+        <>
+          {request.caution === null ? null : <Alert kind="warn" title={formatSentence(request.caution)} />}
+          {request.resume ? <p>The task that this starts is paused, so it is resumed first.</p> : null}
+          {plan === null ? null : <Plan plan={plan} />}
+          <p class="quiet">{EXPLANATIONS[request.kind]}</p>
+        </>
       )}
       <div class="buttons">
         <Button onClick={onClose}>Go back</Button>
@@ -61,16 +66,11 @@ export function ChainDialog({ client, request, onStarted, onClose }: ChainDialog
   );
 }
 
-const formatTitle = (request: ChainRequest): string =>
-  request.kind === 'trial'
-    ? `${request.label}?`
-    : `Repair the chain for ${formatDateTimeWithZone(Date.parse(request.time.at))}?`;
-
 const StepKey = ({ step }: { readonly step: { readonly id: string; readonly key: string | null } }) => (
   <bdi class="strong">{escapeBidiOverrides(step.key ?? step.id)}</bdi>
 );
 
-function Plan({ plan, explanation }: { readonly plan: ChainPlan; readonly explanation: string }) {
+function Plan({ plan }: { readonly plan: ChainPlan }) {
   const { steps, leftOut, warnings } = plan;
   return (
     <>
@@ -106,26 +106,6 @@ function Plan({ plan, explanation }: { readonly plan: ChainPlan; readonly explan
       {warnings.map((warning) => (
         <Alert key={warning} kind="warn" title={formatSentence(warning)} />
       ))}
-      <p class="quiet">{explanation}</p>
-    </>
-  );
-}
-
-/** A repair is sent to the first step, so "the task" in its refusal may not be the task of the page. */
-function Refusal({ request, problem }: { readonly request: ChainRequest; readonly problem: RequestProblem }) {
-  const detail = problem.detail && formatSentence(problem.detail);
-  return (
-    <>
-      {request.kind === 'repair' ? (
-        <p>
-          The repair begins at{' '}
-          <a href={`#/tasks/${request.first.id}`}>
-            <StepKey step={request.first} />
-          </a>
-          .
-        </p>
-      ) : null}
-      <ProblemAlert problem={{ ...problem, detail }} />
     </>
   );
 }

@@ -6,9 +6,9 @@ import { pluralize } from '../../components/numbers.ts';
 import { Panel } from '../../components/panel.tsx';
 import { useHasRole } from '../../components/permission.tsx';
 import { formatDateTime } from '../../components/relative-time.ts';
+import { AdviceWarnings } from '../write-warnings.tsx';
 import { ChainGraph } from './chain-graph.tsx';
-import { type ChainRequest, toRepairRequest, toTrialRequest } from './chain-requests.ts';
-import { mayNeedRepair } from './chain-steps.ts';
+import { type ChainRequest, toAdvisedRequest, toTrialRequest } from './chain-requests.ts';
 import type { ChainState } from './use-chain.ts';
 
 interface ChainPanelProps {
@@ -22,11 +22,12 @@ interface ChainPanelProps {
 /** Shows the chain of a task for one time, and offers to run or repair it. Renders nothing if the task has no links. */
 export function ChainPanel({ client, task, chain, onPropose }: ChainPanelProps) {
   const isEditor = useHasRole('editor');
-  if (chain.value === null) return null;
-  const { time, times, steps, truncated } = chain.value;
-  const [first] = steps;
-  if (first === undefined || steps.every(({ after }) => after.length === 0)) return null;
-  const mayRepair = isEditor && task.finished_at === null && time?.manual === false && steps.some(mayNeedRepair);
+  if (chain.shown === null) return null;
+  const { time, times, steps, truncated } = chain.shown;
+  if (steps.every(({ after }) => after.length === 0)) return null;
+  // The page's header has the advice for the latest time.
+  const selected = chain.shown === chain.latest ? null : chain.shown;
+  const advised = isEditor ? toAdvisedRequest(selected, task) : null;
   const hasLaterSteps = steps.some(({ after }) => task.key !== null && after.includes(task.key));
   const trial = isEditor && task.state === 'scheduled' && hasLaterSteps ? toTrialRequest(task) : null;
   return (
@@ -37,13 +38,16 @@ export function ChainPanel({ client, task, chain, onPropose }: ChainPanelProps) 
       actions={
         <>
           {time === null ? null : <TimeSelector shown={time} times={times} at={chain.at} onSelect={chain.select} />}
-          {mayRepair ? <Button onClick={() => onPropose(toRepairRequest(first, time))}>Repair …</Button> : null}
-          {trial === null ? null : <Button onClick={() => onPropose(trial)}>{trial.label} …</Button>}
+          {advised === null ? null : <Button onClick={() => onPropose(advised)}>{advised.label}</Button>}
+          {trial === null ? null : <Button onClick={() => onPropose(trial)}>{trial.label}</Button>}
         </>
       }
       isPadded
     >
-      <ChainGraph client={client} task={task} steps={steps} />
+      <div class="stack">
+        <AdviceWarnings warnings={selected?.warnings} />
+        <ChainGraph client={client} task={task} steps={steps} />
+      </div>
     </Panel>
   );
 }

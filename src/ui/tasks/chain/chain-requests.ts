@@ -1,21 +1,17 @@
 import type { ApiClient, ApiResult } from '../../api/client.ts';
-import type { BackfillResponse, Chain, ChainStep, ChainTime, Task } from '../../api/responses.ts';
+import type { BackfillResponse, Chain, Task } from '../../api/responses.ts';
+import { isolateBidi } from '../../components/names.ts';
+import { formatDateTimeWithZone } from '../../components/relative-time.ts';
 
-/** The two requests that start a chain, and their dry runs. */
+/** The requests that start the steps of a chain, and their dry runs. */
 
-export interface TrialRequest {
-  readonly kind: 'trial';
+type Advice = NonNullable<Chain['advice']>;
+
+export interface ChainRequest extends Omit<Advice, 'run'> {
   readonly label: string;
-  readonly taskId: string;
+  /** The title of its dialog. Null if it needs no confirmation. */
+  readonly question: string | null;
 }
-
-export interface RepairRequest {
-  readonly kind: 'repair';
-  readonly first: ChainStep;
-  readonly time: ChainTime;
-}
-
-export type ChainRequest = TrialRequest | RepairRequest;
 
 /** What a request would do. */
 export interface ChainPlan {
@@ -25,32 +21,53 @@ export interface ChainPlan {
   readonly warnings: readonly string[];
 }
 
-export const toTrialRequest = ({ id, after }: Task): TrialRequest => ({
-  kind: 'trial',
-  label: after == null ? 'Run the chain' : 'Run the chain from here',
-  taskId: id,
-});
-
-export const toRepairRequest = (first: ChainStep, time: ChainTime): RepairRequest => ({ kind: 'repair', first, time });
-
-/** Returns the repair of the newest scheduled time, or null if the chain has had none. */
-export function findLatestRepair({ steps: [first], times }: Chain): RepairRequest | null {
-  const time = times.find(({ manual }) => !manual);
-  return first === undefined || time === undefined ? null : toRepairRequest(first, time);
+export function toTrialRequest({ id, after }: Task): ChainRequest {
+  const label = after == null ? 'Run the chain' : 'Run the chain from here';
+  const request = { method: 'POST', path: `/v1/tasks/${id}/run`, body: { chain: true } } as const;
+  return {
+    kind: 'trial',
+    task_id: id,
+    caution: null,
+    resume: false,
+    request,
+    label: `${label} …`,
+    question: `${label}?`,
+  };
 }
 
-/** A backfill selects by due time, which jitter and calendars move away from the nominal time. */
-function sendRepair(client: ApiClient, { first, time }: RepairRequest, isDryRun: boolean) {
-  const range = { from: time.due_at, to: new Date(Date.parse(time.due_at) + 1).toISOString() };
-  const body = JSON.stringify({ chain: true, failed: true, ...range, dry_run: isDryRun });
-  return client.send<BackfillResponse>('POST', `v1/tasks/${first.id}/backfill`, { body });
+/** Labels the node's advice for the page of `task`. Returns null if there is none. */
+export function toAdvisedRequest(chain: Chain | null, task: Task): ChainRequest | null {
+  if (chain?.advice == null) return null;
+  const { advice, steps, time } = chain;
+  const { kind, task_id: id, run, resume } = advice;
+  const step = steps.find((one) => one.id === id);
+  const name = id === task.id ? null : isolateBidi(step?.key ?? step?.name ?? id);
+  const labels: Readonly<Record<Advice['kind'], string>> = {
+    retry: `Retry run ${run}${name === null ? '' : ` of ${name}`}`,
+    resume: name === null ? 'Resume' : `Resume ${name}`,
+    repair: 'Repair',
+    again: name === null ? 'Send again' : `Send ${name} again`,
+    trial: `Run the chain from ${name ?? 'here'}`,
+  };
+  const label = labels[kind];
+  if ((kind === 'retry' || kind === 'resume') && !resume) return { ...advice, label, question: null };
+  const suffix = time?.manual === false ? ` for ${formatDateTimeWithZone(Date.parse(time.at))}` : '';
+  const subject = kind === 'repair' && steps.length > 1 ? ' the chain' : '';
+  return { ...advice, label: `${label} …`, question: `${label}${subject}${suffix}?` };
 }
 
-export async function planChainRequest(client: ApiClient, request: ChainRequest): Promise<ApiResult<ChainPlan>> {
+/** Returns null for a request that has no steps to list, or whose step is paused and so refuses a dry run. */
+export async function planChainRequest(
+  client: ApiClient,
+  chainRequest: ChainRequest,
+): Promise<ApiResult<ChainPlan | null>> {
+  const { kind, task_id: id, resume, request } = chainRequest;
+  if (resume || !request.body.chain) return { ok: true, value: null };
+  const body = JSON.stringify({ ...request.body, dry_run: true });
   const result =
-    request.kind === 'repair'
-      ? await sendRepair(client, request, true)
-      : await client.get<Chain>(`v1/tasks/${request.taskId}/chain`, { trial: 'true' });
+    kind === 'trial'
+      ? await client.get<Chain>(`v1/tasks/${id}/chain`, { trial: 'true' })
+      : await client.send<BackfillResponse>('POST', request.path.slice(1), { body });
   if (!result.ok) return result;
   const { steps = [], left_out: leftOut = [] } = result.value;
   const warnings = steps.flatMap((step) => ('matched' in step ? (step.warnings ?? []) : []));
@@ -58,10 +75,11 @@ export async function planChainRequest(client: ApiClient, request: ChainRequest)
   return { ok: true, value: { steps: planned, leftOut, warnings } };
 }
 
-export function sendChainRequest(
+export async function sendChainRequest(
   client: ApiClient,
-  request: ChainRequest,
+  { task_id: id, resume, request }: ChainRequest,
 ): Promise<ApiResult<Pick<BackfillResponse, 'warnings'>>> {
-  if (request.kind === 'repair') return sendRepair(client, request, false);
-  return client.send('POST', `v1/tasks/${request.taskId}/run`, { body: JSON.stringify({ chain: true }) });
+  const resumed = resume ? await client.send<Task>('POST', `v1/tasks/${id}/resume`, {}) : null;
+  if (resumed?.ok === false) return resumed;
+  return client.send(request.method, request.path.slice(1), { body: JSON.stringify(request.body) });
 }

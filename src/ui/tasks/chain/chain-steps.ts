@@ -5,10 +5,6 @@ import type { ChainStep } from '../../api/responses.ts';
 const hasEndedBadly = ({ run }: ChainStep): boolean =>
   run !== null && run.ended_at !== null && run.state !== 'succeeded';
 
-/** Whether a repair may have something to run. A step without a run may also have had no due time. */
-export const mayNeedRepair = (step: ChainStep): boolean =>
-  hasEndedBadly(step) || (step.run === null && step.due_at === null && !step.paused);
-
 /** Returns the steps that wait behind a run that has ended without a success. `steps` has upstream tasks first. */
 export function findBlockedSteps(steps: readonly ChainStep[]): ReadonlySet<ChainStep> {
   const blocked = new Set<ChainStep>();

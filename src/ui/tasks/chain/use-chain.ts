@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { ApiClient } from '../../api/client.ts';
-import type { Chain, Task } from '../../api/responses.ts';
+import type { Chain } from '../../api/responses.ts';
 import { useFetch } from '../../api/use-fetch.ts';
 import { LINK_POLL_INTERVAL_MS } from '../upstream-task.ts';
 
@@ -11,21 +11,30 @@ export const chainPollIntervalMs = ({ steps }: Pick<Chain, 'steps'>): number =>
   Math.max(LINK_POLL_INTERVAL_MS, POLL_INTERVAL_PER_STEP_MS * steps.length);
 
 export interface ChainState {
-  /** Null until the node has responded, and for a task that cannot have links. */
-  readonly value: Chain | null;
-  /** The time that the user has selected. Null follows the newest one. */
+  /** The time that the node selects. Its advice is the task's main button. Null until the node has responded. */
+  readonly latest: Chain | null;
+  /** The time that the user has selected, or else `latest`. */
+  readonly shown: Chain | null;
   readonly at: string | null;
-  /** Selecting the newest time follows the newest one again. */
+  /** Selecting the time of `latest` follows the node's choice again. */
   select(at: string | null): void;
   reload(): void;
 }
 
-/** Polls the chain of a task for the selected time. */
-export function useChain(client: ApiClient, task: Task | null): ChainState {
+/** Polls the chain of a task, and also its selected time. */
+export function useChain(client: ApiClient, taskId: string): ChainState {
   const [at, setAt] = useState<string | null>(null);
-  const mayHaveLinks = task !== null && (task.key !== null || task.after != null);
-  const path = mayHaveLinks ? `v1/tasks/${task.id}/chain` : null;
-  const { value, reload } = useFetch<Chain>(client, path, { at }, chainPollIntervalMs);
-  const select = (time: string | null): void => setAt(time === value?.times[0]?.at ? null : time);
-  return { value: mayHaveLinks ? value : null, at, select, reload };
+  const path = `v1/tasks/${taskId}/chain`;
+  const latest = useFetch<Chain>(client, path, {}, chainPollIntervalMs);
+  const selected = useFetch<Chain>(client, at === null ? null : path, { at }, chainPollIntervalMs);
+  return {
+    latest: latest.value,
+    shown: at !== null && selected.current ? selected.value : latest.value,
+    at,
+    select: (time) => setAt(time === latest.value?.time?.at ? null : time),
+    reload() {
+      latest.reload();
+      selected.reload();
+    },
+  };
 }
