@@ -4,7 +4,7 @@ import type { Chain } from '../../api/responses.ts';
 import { useFetch } from '../../api/use-fetch.ts';
 import { LINK_POLL_INTERVAL_MS } from '../upstream-task.ts';
 
-/** A step costs the node about 2 ms of CPU time per read, so an open page costs it less than 1 % of a core. */
+/** A step costs the node about 2 ms of CPU time per read, or 5 ms in a broken night. That is 1 or 2 % of a core. */
 const POLL_INTERVAL_PER_STEP_MS = 300;
 
 export const chainPollIntervalMs = ({ steps }: Pick<Chain, 'steps'>): number =>

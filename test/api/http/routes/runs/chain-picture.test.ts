@@ -58,7 +58,7 @@ test('the picture keeps a trial apart from the night', async (t) => {
   ]);
 });
 
-test('a replaced dead letter is due again while its repair lasts, and is marked if that is stopped', async (t) => {
+test('a dead letter is due again while its repair lasts, and can be retried if that is stopped', async (t) => {
   const { put, client, statuses, advance, picture, repair, settle } = await startChains(t);
   await put('dump', { schedule: NIGHTLY, overlap: 'queue', completion: 'report' });
   await put('upload', { after: ['dump'] });
@@ -71,9 +71,10 @@ test('a replaced dead letter is due again while its repair lasts, and is marked 
   assert.partialDeepStrictEqual((await picture('dump')).json.steps[0], { run: null, due_at: at });
   await client().stopBackfill({ key: 'dump' });
   assert.partialDeepStrictEqual((await picture('dump', at)).json.steps[0], {
-    run: { run: 3, state: 'failed', repaired: true },
+    run: { run: 3, state: 'failed' },
     due_at: null,
   });
+  assert.partialDeepStrictEqual((await picture('dump', at)).json.advice, { kind: 'retry', run: 3 });
 });
 
 for (const [name, fields] of Object.entries({

@@ -29,7 +29,7 @@ test('a time that has missed its start_within is only among the failures, and is
   assert.deepEqual(await listMissed(), ['02:00-03:00']);
   assert.equal((await Array.fromAsync(client().failures())).length, 1);
   for (const { from, through } of await readMissed()) await backfill(from, through);
-  await send(`${url()}/v1/dead-letters/retry`, { filter: { key: 'sync' } });
+  assert.equal((await send(`${url()}/v1/dead-letters/retry`, { filter: { all: true } })).json.done, 1);
   await settle();
   assert.deepEqual(takeCalls().toSorted(), ['sync 01T02:00', 'sync 01T03:00', 'sync 01T04:00']);
   assert.deepEqual(await listMissed(), []);
@@ -56,5 +56,5 @@ test('a long range is not listed while its backfill is queued, and returns if th
   await backfill('2027-03-01T01:31:00Z', '2027-03-01T04:29:00Z');
   assert.deepEqual([before, await listMissed()], [['01:31-04:29'], []]);
   await client().stopBackfill({ key: 'sync' });
-  assert.deepEqual(await listMissed(), ['01:32-04:29']);
+  assert.deepEqual(await listMissed(), before);
 });
