@@ -12,7 +12,7 @@ import { type ChainPlan, type ChainRequest, planChainRequest, sendChainRequest }
 const EXPLANATIONS: Readonly<Partial<Record<ChainRequest['kind'], string>>> = {
   trial: 'Each step runs once, after its upstream steps have succeeded. The scheduled runs still take place.',
   repair: 'Runs that have failed or were missed are sent, and waiting runs continue. No success is repeated.',
-  again: 'The run was stopped, or its outcome is unknown. Only this task is sent again, and waiting runs continue.',
+  again: 'The run was stopped, or its outcome is unknown. Only that task is sent again, and waiting runs continue.',
 };
 
 interface ChainDialogProps {

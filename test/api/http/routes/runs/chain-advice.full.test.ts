@@ -296,6 +296,26 @@ test('after a manual run has stood in, the advice for a later step does not repe
   await assertFollowed('prune', ['retry upload'], FIRST_NIGHT.slice(1));
 });
 
+test('a manual run before the due time does not hide its failure', async (t) => {
+  const { statuses, advance, client, assertFollowed } = await startNightly(t, { upload: { schedule: '0 8 * * *' } });
+  await advance('01T05:00');
+  await client().run({ key: 'upload' });
+  await advance('01T06:00');
+  statuses.upload = 400;
+  await advance('01T09:00');
+  await assertFollowed('prune', ['retry upload'], ['upload 01T08:00', 'prune 01T08:00']);
+});
+
+test('a repetition that has failed is completed, also after its dead letter is discarded', async (t) => {
+  const { statuses, advance, repair, settle, urlOf, assertFollowed } = await startNightly(t);
+  await advance('01T03:00');
+  statuses.dump = 400;
+  await repair('dump', { again: true });
+  await settle();
+  await send(`${urlOf('dump')}/executions/2/discard`, {});
+  await assertFollowed('prune', ['repair dump'], FIRST_NIGHT);
+});
+
 test('a manual run in April leaves the dead letter of March, and warns only of the latest due time', async (t) => {
   const { put, statuses, clock, client, states } = await start(t);
   await put('close', { schedule: '0 23 L * *' });
