@@ -130,7 +130,7 @@ describe('the dashboard in a browser', () => {
     await page.getByRole('link', { name: 'Edit' }).click();
     await page.getByLabel('Method').selectOption('GET');
     await page.getByRole('button', { name: 'Save the changes' }).click();
-    await page.getByRole('button', { name: 'Run now' }).click();
+    await page.getByRole('button', { name: 'Retry run 1' }).click();
     await page.getByRole('region', { name: 'Latest attempt' }).getByText('succeeded with 200').waitFor();
     assert.equal(await cause.count(), 0);
     await page.getByRole('link', { name: 'Edit' }).waitFor({ state: 'hidden' });
