@@ -250,8 +250,7 @@ describe('the dashboard, full checks', () => {
     await page.getByRole('button', { name: /^Backfill \d+ runs?$/ }).click();
     await page.getByText(/^[1-9]\d* runs? queued\.$/).waitFor();
     await page.getByRole('button', { name: 'Close' }).click();
-    await missed.getByRole('button', { name: 'Backfill: frequent' }).last().click();
-    await page.getByText(/^0 runs to backfill/).waitFor();
+    await page.getByText('No missed runs', { exact: true }).waitFor();
   });
 
   describe('the dashboard on a cluster', () => {
