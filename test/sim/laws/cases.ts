@@ -7,6 +7,7 @@ import { DEPENDENCY_LAWS } from './families/dependencies.ts';
 import { DRY_RUN_LAWS } from './families/dry-runs.ts';
 import { EDIT_LAWS } from './families/edits.ts';
 import { JOB_LAWS } from './families/jobs.ts';
+import { LIMIT_LAWS } from './families/limits.ts';
 import { SETTING_LAWS } from './families/settings.ts';
 import { TASK_FILE_LAWS } from './families/task-files.ts';
 import { ExcusedError, type Law, namesOf, Trial } from './law.ts';
@@ -20,6 +21,7 @@ const LAWS = {
   ...DEPENDENCY_LAWS,
   ...CHAIN_LAWS,
   ...JOB_LAWS,
+  ...LIMIT_LAWS,
   ...ACCOUNT_LAWS,
   ...TASK_FILE_LAWS,
 } satisfies Record<string, Law>;

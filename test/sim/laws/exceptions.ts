@@ -39,18 +39,9 @@ export const EXCEPTIONS = {
     quote:
       'New runs of a task that keeps failing count as retries. Under a named limit, retries also get at most half of its concurrency and rate.',
   },
-  releasedRunIsSkippedEarly: {
-    page: 'dependencies.md',
-    quote:
-      'if a released run is still waiting for a [limit](limits.md) or a busy target when the next one is released, xcron skips the older one',
-  },
   changeExcludesPendingRun: {
     page: 'monitoring.md',
     quote: 'The run was pending, and a change of the task or its calendar dropped it',
-  },
-  waitingRunNeedsStop: {
-    page: 'dependencies.md',
-    quote: '| Give up on a waiting run | `xcron task stop key:db-upload RUN` |',
   },
   backfillAcrossChange: {
     page: 'tasks.md',
@@ -92,10 +83,6 @@ export const EXCEPTIONS = {
   },
   pausedUpstreamBlocks: { page: 'dependencies.md', quote: '| Is paused | Is blocked, with the cause `paused` |' },
   endedUpstreamIsRefused: { page: 'dependencies.md', quote: 'A key that no scheduled or paused task has' },
-  backlogSendsLatest: {
-    page: 'schedules.md',
-    quote: 'Of the runs that have waited over a minute, xcron sends only the latest',
-  },
   skippedUpstreamBlocks: {
     page: 'dependencies.md',
     quote: 'If the upstream task skips even the newest time, that time gets a blocked run, which you can repair.',
@@ -109,23 +96,8 @@ export const EXCEPTIONS = {
     quote: 'A backfill of a dependent task does wait: each of its runs needs the upstream run for that time.',
   },
   manualRunOutsideSchedule: { page: 'tasks.md', quote: 'To add one run outside the schedule' },
-  manualRunUsesLimit: { page: 'tasks.md', quote: "It still waits for the task's [`limit`](limits.md)." },
   queuedRunWaits: { page: 'schedules.md', quote: '| `queue` | The new run waits.' },
   queueSendsLatest: { page: 'schedules.md', quote: 'If several become due, only the latest is sent' },
-  limitAppliesAtOnce: { page: 'limits.md', quote: "A change of a task's `limit` also applies to its waiting runs." },
-  waitingRunSurvivesPause: {
-    page: 'dependencies.md',
-    quote: '| Pause a dependent task | Its waiting runs stay until you resume it.',
-  },
-  releasedRunSurvivesJobPause: {
-    page: 'dependencies.md',
-    quote: 'If a run was already released and unsent, it starts after the resume, ahead of the newest run',
-  },
-  overlapAppliesAtRelease: { page: 'dependencies.md', quote: '| `overlap` | At 02:40 |' },
-  expiryAtTurn: {
-    page: 'schedules.md',
-    quote: 'If xcron skips it for a later run first, it causes no alert.',
-  },
   queueExtendsStartDeadline: { page: 'schedules.md', quote: 'Time spent waiting for `overlap: queue` does not count.' },
   futureEndNeedsDueTime: {
     page: 'tasks.md',
@@ -136,7 +108,6 @@ export const EXCEPTIONS = {
     quote:
       "While a run of a trial or a repair is unfinished, its task's `overlap: skip` acts like `queue`, so several held due times merge into one, and a trial that keeps retrying holds tonight's run.",
   },
-  restoreForgetsHistory: { page: 'tasks.md', quote: "It does not get the old task's history" },
   cancelledTaskComesBack: {
     page: 'tasks.md',
     quote: 'The next `PUT` or `apply` recreates it if it has due times left.',

@@ -7,7 +7,6 @@ import type { Execution } from '../../../src/client/responses.ts';
 import { isExcused } from './exceptions.ts';
 import { omitFields } from './fields.ts';
 import type { Play } from './play.ts';
-import { type Scenario, usesField, withFieldsOf } from './scenario.ts';
 import { toTimestamp } from './world/api.ts';
 import type { Alert } from './world/targets.ts';
 
@@ -74,23 +73,6 @@ export const isFailureAlert = ({ kind, text }: Fact): boolean => kind === 'alert
 
 export const isReportOf = ({ kind, text }: Fact, ...columns: string[]): boolean =>
   kind === 'report' && columns.some((column) => text.startsWith(column));
-
-/**
- * A run is classified as a retry when it is evaluated. A plain one may wait for its limit first, but a release or an edit
- * evaluates it at once, which changes its turn.
- */
-export function failsUnderLimit(scenario: Scenario, facts: readonly Fact[]): boolean {
-  const hasFailed = facts.some(({ kind, text }) => kind === 'call' && !text.endsWith(': 200'));
-  return hasFailed && usesField(scenario, 'limit');
-}
-
-/** An edit or a release can end a run at its start deadline, or displace it, before it gets its turn under a limit. */
-export function isExpiryUnderLimit(scenario: Scenario, fact: Fact): boolean {
-  const own = withFieldsOf(scenario, fact.key);
-  const isOfExpiry =
-    fact.kind === 'health' || fact.kind === 'alert' || isReportOf(fact, 'failed', 'skipped', 'missed', 'pending');
-  return isExcused('expiryAtTurn', isOfExpiry && usesField(own, 'limit') && usesField(own, 'start_within'));
-}
 
 const formatFact = ({ kind, key, text, atMs }: Fact): string =>
   [kind, key, text, atMs === undefined ? '' : `at ${toTimestamp(atMs)}`].filter((part) => part !== '').join(' ');

@@ -27,13 +27,18 @@ type GeneratedField = Exclude<FieldName, 'after'> | 'name' | 'tags' | 'timezone'
 
 export type Fields = Readonly<Partial<Record<GeneratedField, unknown>>>;
 
+export const SLOW_INTERVAL_MS = 1_811_000;
+
 /** The named limits that every world has. */
 export const LIMITS = {
   single: { concurrency: 1 },
-  slow: { rate: '1/1811s' },
+  slow: { rate: `1/${SLOW_INTERVAL_MS / 1_000}s` },
   wide: { concurrency: 1_000 },
   fast: { rate: '1000/s' },
 };
+
+/** For each limit that a scenario can reach, one of the same kind that it cannot. */
+export const WIDER_LIMITS = { single: 'wide', slow: 'fast' } as const;
 
 /** A date that no scenario reaches. */
 export const DISTANT_DATE = '2036-12-25';

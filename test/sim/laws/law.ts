@@ -52,8 +52,8 @@ export class Trial {
   }
 
   /** Plays the scenario without and with the variation, and compares the facts, except those that `mayDiffer`. */
-  async assertNoEffect(variation: Variation, mayDiffer?: Excuse): Promise<void> {
-    assertSameFacts(await this.observe({}), await this.observe(variation), mayDiffer);
+  async assertNoEffect(variation: Variation, mayDiffer?: Excuse, scenario = this.scenario): Promise<void> {
+    assertSameFacts(await this.observe({}, scenario), await this.observe(variation, scenario), mayDiffer);
   }
 
   /** Ends the case without a verdict if the exception applies. */

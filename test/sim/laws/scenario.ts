@@ -3,7 +3,7 @@
  * an operator, the targets and the machine take. `play.ts` plays it, and a law plays it twice.
  */
 import fc from 'fast-check';
-import { anyField, anyFields, type Fields, omitFields } from './fields.ts';
+import { anyField, anyFields, type Fields, omitFields, WIDER_LIMITS } from './fields.ts';
 import { BEHAVIOURS, type Behaviour } from './world/targets.ts';
 
 const MINUTE_MS = 60_000;
@@ -110,19 +110,28 @@ export const isTaskAction = ({ action }: Step): boolean =>
 export const hasStep = ({ steps }: Scenario, ...actions: Step['action'][]): boolean =>
   steps.some(({ action }) => actions.includes(action));
 
-export function withoutFields(scenario: Scenario, ...names: string[]): Scenario {
-  const strip = <T extends { readonly fields: Fields }>(part: T): T => ({
-    ...part,
-    fields: omitFields(part.fields, names),
-  });
+function mapFields(scenario: Scenario, change: (fields: Fields) => Fields): Scenario {
+  const map = <T extends { readonly fields: Fields }>(part: T): T => ({ ...part, fields: change(part.fields) });
   const { a, b, steps } = scenario;
   return {
     ...scenario,
-    a: strip(a),
-    b: b && strip(b),
-    steps: steps.map((step) => (step.action === 'patch' ? strip(step) : step)),
+    a: map(a),
+    b: b && map(b),
+    steps: steps.map((step) => (step.action === 'patch' ? map(step) : step)),
   };
 }
+
+export const withoutFields = (scenario: Scenario, ...names: string[]): Scenario =>
+  mapFields(scenario, (fields) => omitFields(fields, names));
+
+/**
+ * Replaces each limit with one that is never reached. The manual leaves open which waiting run goes next, so two worlds
+ * can differ under a limit. `families/limits.ts` checks the same operations under the limits that are reached.
+ */
+export const withWideLimits = (scenario: Scenario): Scenario =>
+  mapFields(scenario, (fields) =>
+    fields.limit === 'single' || fields.limit === 'slow' ? { ...fields, limit: WIDER_LIMITS[fields.limit] } : fields,
+  );
 
 export const withoutSteps = (scenario: Scenario, ...actions: Step['action'][]): Scenario => ({
   ...scenario,

@@ -7,7 +7,7 @@ import type { MissedRuns, Preview, Task } from '../../../../src/client/responses
 import { isExcused } from '../exceptions.ts';
 import { isActive, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
-import { hasStep, usesField, withoutFields, withoutSteps } from '../scenario.ts';
+import { usesField, withoutFields, withoutSteps } from '../scenario.ts';
 import { isAccepted, type Page, toTimestamp } from '../world/api.ts';
 import type { Call } from '../world/targets.ts';
 
@@ -20,7 +20,7 @@ async function checkReport(play: Play, key: string): Promise<void> {
   // The report counts a run that was brought forward only from its nominal time.
   const isCounted = ({ nominalAt }: Call): boolean =>
     !isExcused('reportCountsNominalTime', Date.parse(nominalAt) > play.world.nowMs);
-  const calls = play.world.targets.calls.filter((call) => call.key === key && isCounted(call));
+  const calls = play.world.targets.calls.filter((call) => call.taskId === task.id && isCounted(call));
   const sent = new Set(calls.map(({ nominalAt }) => nominalAt));
   const succeeded = new Set(calls.filter(({ status }) => status === 200).map(({ nominalAt }) => nominalAt));
   check(report.due >= sent.size, `was sent for ${sent.size} due times`);
@@ -40,13 +40,8 @@ async function checkReport(play: Play, key: string): Promise<void> {
 
 /** The report agrees with what the target has received, and with the list of missed runs. */
 const reportAgrees: Law = {
-  narrow(scenario) {
-    // The target cannot tell these runs from those that the report counts.
-    const scheduled = isExcused('manualRunOutsideSchedule') ? withoutSteps(scenario, 'run', 'backfill') : scenario;
-    return isExcused('restoreForgetsHistory', hasStep(scenario, 'restore', 'put'))
-      ? withoutSteps(scheduled, 'cancel')
-      : scheduled;
-  },
+  // The target cannot tell these runs from those that the report counts.
+  narrow: (scenario) => (isExcused('manualRunOutsideSchedule') ? withoutSteps(scenario, 'run', 'backfill') : scenario),
   check: (trial) =>
     trial.play({}, async (play) => {
       for (const key of play.keys) await checkReport(play, key);

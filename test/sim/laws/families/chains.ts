@@ -8,7 +8,16 @@ import { isExcused } from '../exceptions.ts';
 import { assertSameFacts, collectFacts, type Fact } from '../facts.ts';
 import type { Law } from '../law.ts';
 import type { Play } from '../play.ts';
-import { hasStep, type Key, PLAIN_TASK, type Scenario, usesField, withoutFields, withoutSteps } from '../scenario.ts';
+import {
+  hasStep,
+  type Key,
+  PLAIN_TASK,
+  type Scenario,
+  usesField,
+  withoutFields,
+  withoutSteps,
+  withWideLimits,
+} from '../scenario.ts';
 import { isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import type { Behaviour, Call } from '../world/targets.ts';
 
@@ -21,7 +30,7 @@ const REPAIRED_PERIODS = 6;
 /** Enough time for prompt targets to receive a repair. */
 const SETTLING_MS = 120_000;
 
-const withDependent = (scenario: Scenario): Scenario => ({
+export const withDependent = (scenario: Scenario): Scenario => ({
   ...scenario,
   b: scenario.b ?? { ...PLAIN_TASK, schedule: 'inherited' },
 });
@@ -38,7 +47,7 @@ function assertOrder(checked: readonly Call[], all: readonly Call[]): void {
 }
 
 /** `checked` must not repeat an earlier success. */
-function assertNoRepetition(checked: readonly Call[], all: readonly Call[]): void {
+export function assertNoRepetition(checked: readonly Call[], all: readonly Call[]): void {
   for (const call of checked) {
     const before = all.slice(0, all.indexOf(call));
     const isRepeated = before.some((one) => one.key === call.key && one.nominalAt === call.nominalAt && isSuccess(one));
@@ -75,7 +84,7 @@ const trialApart: Law<TrialChoice> = {
   narrow(scenario) {
     // `stop` acts on the newest run, which would be that of a trial.
     const unstopped = withoutSteps(withDependent(scenario), 'stop');
-    const unlimited = isExcused('manualRunUsesLimit') ? withoutFields(unstopped, 'limit') : unstopped;
+    const unlimited = withWideLimits(unstopped);
     if (!waitsForTrial(scenario)) return unlimited;
     // A trial that times out or reports a failure is retried for hours. One whose report is lost stays open.
     // Jitter can put a due time just before a pause, which skips the run if it waits for the trial.
@@ -122,7 +131,7 @@ const trialApart: Law<TrialChoice> = {
 };
 
 /** A target can respond to a node that is killed before it has recorded the response. */
-const losesResponses = (scenario: Scenario): boolean => hasStep(scenario, 'downtime');
+export const losesResponses = (scenario: Scenario): boolean => hasStep(scenario, 'downtime');
 
 /** After any history, a repair sends what is lacking in order, repeats no success, and leaves nothing to retry. */
 const repairOnce: Law<{ readonly failing: Key; readonly target: Behaviour }> = {

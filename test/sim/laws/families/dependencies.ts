@@ -5,14 +5,7 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
-import {
-  assertSameFacts,
-  type Fact,
-  failsUnderLimit,
-  isExpiryUnderLimit,
-  isFailureAlert,
-  isReportOf,
-} from '../facts.ts';
+import { assertSameFacts, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
 import { omitFields, pickFields, SCHEDULE_FIELDS } from '../fields.ts';
 import { assertAccepted, type Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
@@ -25,6 +18,7 @@ import {
   usesField,
   withFieldsOf,
   withoutSteps,
+  withWideLimits,
 } from '../scenario.ts';
 import { pathOf } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
@@ -41,69 +35,37 @@ const wasLate = (facts: readonly Fact[], upstreamKey: string): boolean =>
 const withoutBackfills = (scenario: Scenario): Scenario =>
   isExcused('backfillNeedsUpstream') ? withoutSteps(scenario, 'backfill') : scenario;
 
-/**
- * A plain task skips its older runs only when it gets a slot, so until then its report has them as pending, and the task
- * behind it is not yet blocked.
- */
+/** A plain task skips its older runs only when their turn comes, so until then its report has them as pending. */
 function isEarlySkip(scenario: Scenario, fact: Fact): boolean {
-  const countsAsSkipped = usesField(scenario, 'overlap') || hasStep(scenario, 'cancel');
-  const columns = ['pending', 'missed', ...(countsAsSkipped ? ['skipped'] : [])];
-  // A skipped run does not count toward `max_runs`, so it frees another due time.
-  if (usesField(scenario, 'max_runs')) columns.push('due');
-  // Behind a skipped run, a run is skipped too, instead of waiting until it gives up.
-  const givesUp = 'give_up_after' in listFieldsOf(scenario, 'b');
-  const isOfBlock =
-    fact.kind === 'health' || (givesUp && (isReportOf(fact, 'failed', 'skipped') || isFailureAlert(fact)));
-  const isEarlyBlock = isOfBlock && fact.key === 'b' && 'limit' in listFieldsOf(scenario, 'a');
-  const isLimited = usesField(scenario, 'limit') && (isReportOf(fact, ...columns) || isEarlyBlock);
-  const isQueued =
-    usesField(fact.key === 'a' ? withFieldsOf(scenario, 'a') : scenario, 'overlap', 'queue') &&
-    isReportOf(fact, 'pending', 'skipped');
-  return (
-    isExcused('releasedRunIsSkippedEarly', isLimited) ||
-    isExcused('queueSendsLatest', isQueued) ||
-    isExpiryUnderLimit(scenario, fact)
-  );
+  const isQueued = usesField(fact.key === 'a' ? withFieldsOf(scenario, 'a') : scenario, 'overlap', 'queue');
+  return isExcused('queueSendsLatest', isQueued && isReportOf(fact, 'pending', 'skipped'));
 }
 
-/** The fields that a task has at any time of the scenario. */
-const listFieldsOf = (scenario: Scenario, key: Step['key']): object =>
-  Object.assign(
-    { ...scenario[key]?.fields },
-    ...scenario.steps.flatMap((step) => (step.action === 'patch' && step.key === key ? step.fields : [])),
-  );
+type Frequency = 'once' | 'daily';
 
-/** Under a limit, a plain task has an overdue time where a linked one has a run. These steps treat the two differently. */
-function withoutStepsOnBacklog(scenario: Scenario): Scenario {
-  const actions: Step['action'][] = [];
-  if (isExcused('waitingRunNeedsStop')) actions.push('skip', 'stop');
-  if (isExcused('waitingRunSurvivesPause')) actions.push('pause', 'task-pause');
-  if (isExcused('releasedRunSurvivesJobPause')) actions.push('job-pause');
-  if (isExcused('overlapAppliesAtRelease', usesField(scenario, 'overlap'))) actions.push('run');
-  const isOnBacklog = ({ action, key }: Step): boolean =>
-    actions.includes(action) && usesField(withFieldsOf(scenario, key), 'limit');
-  return { ...scenario, steps: scenario.steps.filter((step) => !isOnBacklog(step)) };
+/** Lets `a` run after a task that is always done. That task runs at the scenario's start, or at every midnight. */
+export function addDoneUpstream({ startDate }: Scenario, frequency: Frequency) {
+  const start = new Date(startDate);
+  const days = frequency === 'daily' ? '* *' : `${start.getUTCDate()} ${start.getUTCMonth() + 1}`;
+  const upstream = { schedule: `0 0 ${days} *`, misfire: 'all', callback: callbackOf(UPSTREAM_KEY) };
+  return {
+    prepare: async (play) => assertAccepted(await play.ask('PUT', pathOf(UPSTREAM_KEY), upstream), 'the upstream task'),
+    define: (task, key) => (key === 'a' ? { ...task, after: [UPSTREAM_KEY] } : task),
+  } satisfies Variation;
 }
 
-/** An upstream task that is always done changes nothing. It runs at the scenario's start, or at every midnight. */
-const doneUpstream: Law<'once' | 'daily'> = {
+/** An upstream task that is always done changes nothing. */
+const doneUpstream: Law<Frequency> = {
   choices: fc.constantFrom('once', 'daily'),
-  narrow: (scenario) => withoutStepsOnBacklog(withoutBackfills(scenario)),
+  narrow: (scenario) => withWideLimits(withoutBackfills(scenario)),
   async check(trial, frequency) {
     trial.excuseIf('deadlineOfEachMissedRun', catchesUp(trial.scenario) && usesField(trial.scenario, 'start_within'));
-    const start = new Date(trial.scenario.startDate);
-    const days = frequency === 'daily' ? '* *' : `${start.getUTCDate()} ${start.getUTCMonth() + 1}`;
-    const upstream = { schedule: `0 0 ${days} *`, misfire: 'all', callback: callbackOf(UPSTREAM_KEY) };
-    const prepare = async (play: Play): Promise<void> =>
-      assertAccepted(await play.ask('PUT', pathOf(UPSTREAM_KEY), upstream), 'the upstream task');
-    const define: Variation['define'] = (task, key) => (key === 'a' ? { ...task, after: [UPSTREAM_KEY] } : task);
-
+    const { prepare, define } = addDoneUpstream(trial.scenario, frequency);
     const plain = await trial.observe({ prepare });
     trial.excuseIf(
       'startDeadlineFromUpstream',
       usesField(trial.scenario, 'start_within') && wasLate(plain, UPSTREAM_KEY),
     );
-    trial.excuseIf('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, plain));
     assertSameFacts(plain, await trial.observe({ prepare, define }), (fact) => isEarlySkip(trial.scenario, fact));
   },
 };
@@ -127,7 +89,7 @@ function toTwins(scenario: Scenario): Scenario {
   const keepsTwins = (step: Step): boolean =>
     step.action !== 'patch' ||
     Object.keys(pickFields(step.fields, [...SCHEDULE_FIELDS, 'misfire', 'misfire_max'])).length === 0;
-  return withoutStepsOnBacklog({
+  return withWideLimits({
     ...scenario,
     cadence: isExcused('intervalFromCreation', scenario.cadence === 'interval') ? 'hourly' : scenario.cadence,
     a: { ...PLAIN_TASK, fields: shared },
@@ -145,7 +107,6 @@ const inheritedTwin: Law = {
     trial.excuseIf('skippedUpstreamBlocks', mayBeBlocked(scenario) && usesField(scenario, 'max_runs'));
     const alone = await trial.observe({ define: (task) => omitFields(task, ['after']) });
     trial.excuseIf('startDeadlineFromUpstream', usesField(scenario, 'start_within') && wasLate(alone, 'a'));
-    trial.excuseIf('failingTaskGetsHalfOfLimit', failsUnderLimit(scenario, alone));
     const inheriting = await trial.observe({
       define: (task, key) => (key === 'b' ? omitFields(task, ['schedule', ...SCHEDULE_FIELDS]) : task),
     });

@@ -7,11 +7,11 @@ import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { Calendar, Task } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
-import { type Excuse, type Fact, failsUnderLimit, isExpiryUnderLimit, isFailureAlert, isReportOf } from '../facts.ts';
+import { type Excuse, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
 import { anyField, DISTANT_DATE, FIELDS, type Fields, pickFields } from '../fields.ts';
 import { assertAccepted, forActiveTasks, isActive, type Law, namesOf } from '../law.ts';
 import type { Play } from '../play.ts';
-import { hasStep, type Scenario, usesField, withFieldsOf } from '../scenario.ts';
+import { hasStep, type Scenario, usesField, withWideLimits } from '../scenario.ts';
 import { type Definition, isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import { callbackOf } from '../world/http-targets.ts';
 import { APP } from '../world/worker.ts';
@@ -65,7 +65,7 @@ const HARMLESS_UPDATES = {
   }),
 };
 
-const SAME_EDITS = { ...REPEATED_WRITES, ...HARMLESS_UPDATES };
+export const SAME_EDITS = { ...REPEATED_WRITES, ...HARMLESS_UPDATES };
 
 const isPutOfDependent = ({ kind, text }: Fact): boolean => kind === 'write' && text.startsWith(`PUT ${pathOf('b')} `);
 
@@ -80,21 +80,28 @@ function isRefusedEdit(scenario: Scenario, fact: Fact, all: readonly Fact[]): bo
 /** An edit that says the same changes nothing. */
 const sameEdit: Law<keyof typeof SAME_EDITS> = {
   choices: fc.constantFrom(...namesOf(SAME_EDITS)),
-  check: (trial, edit) =>
-    trial.assertNoEffect(
-      { betweenSteps: SAME_EDITS[edit] },
-      (fact, all) =>
-        edit in HARMLESS_UPDATES &&
-        (isRearmedAlert(fact) ||
-          isExpiryUnderLimit(trial.scenario, fact) ||
-          isRefusedEdit(trial.scenario, fact, all) ||
-          isExcused('failingTaskGetsHalfOfLimit', failsUnderLimit(trial.scenario, all))),
-    ),
+  check(trial, edit) {
+    const variation = { betweenSteps: SAME_EDITS[edit] };
+    if (edit in REPEATED_WRITES) return trial.assertNoEffect(variation);
+    const scenario = withWideLimits(trial.scenario);
+    const mayDiffer: Excuse = (fact, all) => isRearmedAlert(fact) || isRefusedEdit(scenario, fact, all);
+    return trial.assertNoEffect(variation, mayDiffer, scenario);
+  },
 };
+
+/** Gives the task one field, and then its old value again. */
+export async function editAndUndo(play: Play, key: string, task: Task, field: Fields): Promise<void> {
+  const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
+  // `timeout` alone does not say whether it was automatic.
+  const names = 'timeout' in field ? ['timeout', 'automatic_timeout'] : Object.keys(field);
+  const undo = pickFields(definitionOf(task), names);
+  if (isAccepted(edit)) assertAccepted(await play.ask('PATCH', pathOf(key), undo), 'the undo');
+}
 
 /** An edit that is undone at once changes nothing. */
 const editUndone: Law<Fields> = {
   choices: anyField,
+  narrow: withWideLimits,
   check(trial, field) {
     const [name = ''] = Object.keys(field);
     trial.excuseIf('endCompletes', name === 'ends_at');
@@ -109,45 +116,20 @@ const editUndone: Law<Fields> = {
         return;
       if (isExcused('deadlineAppliesAtOnce', name === 'give_up_after' && hasLateRun)) return;
       if (isExcused('startDeadlineAppliesAtOnce', name === 'start_within' && hasLateRun)) return;
-      if (isExcused('limitAppliesAtOnce', name === 'limit' && task.limit !== null && hasLateRun)) return;
       const keepsFailedRuns = task.misfire === 'all' && task.health === 'failing' && hasLateRun;
       if (isExcused('overlapEndsWaitingRuns', name === 'overlap' && keepsFailedRuns)) return;
       if (await restartsUpstreamGrace(play, key)) return;
-      const edit = await play.ask('PATCH', pathOf(key), play.resolveTimes(field));
-      // `timeout` alone does not say whether it was automatic.
-      const undo = pickFields(definitionOf(task), name === 'timeout' ? [name, 'automatic_timeout'] : [name]);
-      if (isAccepted(edit)) assertAccepted(await play.ask('PATCH', pathOf(key), undo), 'the undo');
+      await editAndUndo(play, key, task, field);
     });
-    // An edit can record at once that the older runs of a backlog will not be sent.
-    const columns = ['missed', 'pending', ...(usesField(trial.scenario, 'overlap') ? ['skipped'] : [])];
-    const isSettledBacklog = (fact: Fact): boolean =>
-      isExcused('backlogSendsLatest', usesField(trial.scenario, 'limit') && isReportOf(fact, ...columns));
-    // Those runs then block the dependent task.
-    const isBlockedByBacklog = ({ kind, key }: Fact): boolean =>
-      isExcused(
-        'backlogSendsLatest',
-        kind === 'health' && key === 'b' && usesField(withFieldsOf(trial.scenario, 'a'), 'limit'),
-      );
-    const isOfAnotherTurn: Excuse = ({ kind }, all) =>
-      isExcused('failingTaskGetsHalfOfLimit', kind !== 'write' && failsUnderLimit(trial.scenario, all));
     // Another zone gives a run that waits for its workday another nominal time, which the undo then drops.
     const movesPendingRun = name === 'timezone' && usesField(trial.scenario, 'otherwise');
     const isExcludedRun = (fact: Fact): boolean =>
       isExcused('changeExcludesPendingRun', movesPendingRun && isReportOf(fact, 'due', 'skipped'));
-    return trial.assertNoEffect(
-      { betweenSteps },
-      (fact, all) =>
-        isOfAnotherTurn(fact, all) ||
-        isRearmedAlert(fact) ||
-        isSettledBacklog(fact) ||
-        isBlockedByBacklog(fact) ||
-        isExcludedRun(fact) ||
-        isExpiryUnderLimit(trial.scenario, fact),
-    );
+    return trial.assertNoEffect({ betweenSteps }, (fact) => isRearmedAlert(fact) || isExcludedRun(fact));
   },
 };
 
-const ROUND_TRIPS = {
+export const ROUND_TRIPS = {
   'task-pause': forActiveTasks(async (play, key, { state }) => {
     if (state === 'paused') return;
     // A blocked run is skipped at once if a later one is open.
@@ -180,18 +162,12 @@ const isAlertAfterAnHour = ({ kind, text }: Fact): boolean => kind === 'alert' &
 const roundTrip: Law<keyof typeof ROUND_TRIPS> = {
   choices: fc.constantFrom(...namesOf(ROUND_TRIPS)),
   check(trial, trip) {
-    const { scenario } = trial;
+    const scenario = trip === 'job-pause' ? trial.scenario : withWideLimits(trial.scenario);
     const isDowntime = trip === 'restart' || trip === 'cluster-pause';
-    trial.excuseIf('rateAfterRestart', trip === 'restart' && usesField(scenario, 'limit', 'slow'));
-    // Runs that wait for a limit are late, and have not started.
-    trial.excuseIf('misfireAfterDowntime', isDowntime && usesField(scenario, 'limit'));
     // A task alerts only once, so a later hour also changes which of its failures alerts.
     const isRestartedHour: Excuse = (fact, all) =>
       isExcused('resumeRestartsHour', !isDowntime && isFailureAlert(fact) && all.some(isAlertAfterAnHour));
-    return trial.assertNoEffect(
-      { betweenSteps: ROUND_TRIPS[trip] },
-      (fact, all) => isRestartedHour(fact, all) || (trip === 'task-pause' && isExpiryUnderLimit(scenario, fact)),
-    );
+    return trial.assertNoEffect({ betweenSteps: ROUND_TRIPS[trip] }, isRestartedHour, scenario);
   },
 };
 

@@ -3,9 +3,17 @@
  * scheduler, but the task's policies must select the same runs at the same times, with the same alerts.
  */
 import { isExcused } from '../exceptions.ts';
-import { assertSameFacts, failsUnderLimit } from '../facts.ts';
+import { assertSameFacts } from '../facts.ts';
 import type { Law } from '../law.ts';
-import { hasStep, type Scenario, type Step, type TaskPlan, withoutFields, withoutSteps } from '../scenario.ts';
+import {
+  hasStep,
+  type Scenario,
+  type Step,
+  type TaskPlan,
+  withoutFields,
+  withoutSteps,
+  withWideLimits,
+} from '../scenario.ts';
 import type { Behaviour } from '../world/targets.ts';
 
 /** The fields that only jobs have, or only callbacks. A job's `name` is its type. */
@@ -44,7 +52,7 @@ const toJobs = ({ a, b, ...rest }: Scenario): Scenario => ({
 /** A job behaves like a callback. */
 const jobLikeCallback: Law = {
   narrow(scenario) {
-    const { a, b, steps } = withoutFields(withoutSteps(scenario, 'job-pause'), ...UNSHARED_FIELDS);
+    const { a, b, steps } = withoutFields(withoutSteps(withWideLimits(scenario), 'job-pause'), ...UNSHARED_FIELDS);
     return { ...scenario, a: toCallback(a), b: b && toCallback(b), steps: steps.map(toSharedStep) };
   },
   async check(trial) {
@@ -52,8 +60,6 @@ const jobLikeCallback: Law = {
     // No worker is connected just after a start, so a retry from before the downtime waits for a target that is down.
     const hasFailed = asCallbacks.some(({ kind, text }) => kind === 'call' && text.endsWith(': 500'));
     trial.excuseIf('waitEndsAtNextRun', hasFailed && hasStep(trial.scenario, 'downtime'));
-    const retriesUnderLimit = hasStep(trial.scenario, 'retry') && failsUnderLimit(trial.scenario, asCallbacks);
-    trial.excuseIf('failingTaskGetsHalfOfLimit', retriesUnderLimit);
     assertSameFacts(asCallbacks, await trial.observe({}, toJobs(trial.scenario)));
   },
 };

@@ -20,7 +20,8 @@ const CONTROLLER = { abort() {} } as unknown as Dispatcher.DispatchController;
 export class HttpTargets {
   readonly #host: TargetHost;
   readonly #targets: Targets;
-  readonly #open = new Set<Connection>();
+  /** Each open connection, with what to call when it is closed. */
+  readonly #open = new Map<Connection, () => void>();
 
   constructor(host: TargetHost, targets: Targets) {
     this.#host = host;
@@ -28,7 +29,12 @@ export class HttpTargets {
   }
 
   disconnect(): void {
-    this.#open.clear();
+    for (const connection of this.#open.keys()) this.#close(connection);
+  }
+
+  #close(connection: Connection): void {
+    this.#open.get(connection)?.();
+    this.#open.delete(connection);
   }
 
   /** Answers the probe of a circuit breaker. */
@@ -36,19 +42,20 @@ export class HttpTargets {
     this.#host.after(CONNECT_MS, () => done(!this.#targets.isUnreachable(keyOf(url))));
 
   createPools(): NonNullable<SenderOptions['pools']> {
-    const close = (connection: Connection): void => void this.#open.delete(connection);
+    const close = (connection: Connection): void => this.#close(connection);
     const unused = { openEarly() {}, closeUnused() {}, idle: 0, early: 0, open: 0, async close() {} };
     return { acquire: (origin) => this.#connect(origin), release: close, drop: close, ...unused };
   }
 
   #connect(origin: string): Connection {
     const dispatch: Client['dispatch'] = (request, handler) => {
-      this.#open.add(connection);
+      this.#open.set(connection, () => {});
       connection.expectResponse = () => this.#serve(connection, request, handler);
       this.#host.after(CONNECT_MS, () => {
         if (!this.#open.has(connection)) return;
-        if (this.#targets.isUnreachable(keyOf(origin))) handler.onResponseError?.(CONTROLLER, createRefusal());
-        else handler.onRequestStart?.(CONTROLLER, undefined);
+        if (!this.#targets.isUnreachable(keyOf(origin))) return handler.onRequestStart?.(CONTROLLER, undefined);
+        this.#targets.refusals.push({ key: keyOf(origin), atMs: this.#host.clock.nowMs() });
+        handler.onResponseError?.(CONTROLLER, createRefusal());
       });
       return true;
     };
@@ -64,6 +71,7 @@ export class HttpTargets {
       connection.origin + request.path === ALERTS_URL
         ? this.#targets.receiveAlert(JSON.parse(String(request.body)))
         : this.#targets.receiveRun(keyOf(connection.origin), headers);
+    this.#open.set(connection, response.onEnded);
     this.#host.after(response.afterMs, () => {
       if (!this.#open.has(connection)) return;
       handler.onResponseStart?.(CONTROLLER, response.status, {});

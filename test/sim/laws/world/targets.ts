@@ -3,6 +3,7 @@
  * A response depends only on the task's behaviour and the run's nominal time, so two worlds get the same responses.
  * Runs arrive here as callbacks (`http-targets.ts`) or as jobs (`worker.ts`).
  */
+import assert from 'node:assert/strict';
 import { hashText } from '../../../../src/sim/hash.ts';
 import { isAccepted, type Method, type Reply } from './api.ts';
 import type { VirtualClock } from './virtual-clock.ts';
@@ -39,8 +40,11 @@ export type Headers = Readonly<Record<string, string>>;
 /** One attempt, as the target saw it. */
 export interface Call {
   readonly key: string;
+  readonly taskId: string;
   readonly atMs: number;
   readonly nominalAt: string;
+  /** When the connection was closed or the worker's handler returned. Null until then. */
+  endedAtMs: number | null;
   /** Null until the response is delivered. It stays null if xcron gives up first. */
   status: number | null;
 }
@@ -58,6 +62,8 @@ export interface PlannedResponse {
   readonly status: number;
   readonly afterMs: number;
   readonly onDelivered: () => void;
+  /** The request is over, with or without its response. */
+  readonly onEnded: () => void;
 }
 
 /** What the targets need from their world. */
@@ -72,6 +78,8 @@ export interface TargetHost {
 export class Targets {
   readonly calls: Call[] = [];
   readonly alerts: { readonly atMs: number; readonly body: Alert }[] = [];
+  /** The requests whose connection was refused. */
+  readonly refusals: Pick<Call, 'key' | 'atMs'>[] = [];
   /** By task key. A task without an entry succeeds. */
   readonly behaviours = new Map<string, Behaviour>();
   /** Selects runs that get another behaviour than that of their task. */
@@ -88,20 +96,24 @@ export class Targets {
 
   receiveAlert(body: Alert): PlannedResponse {
     this.alerts.push({ atMs: this.#host.clock.nowMs(), body });
-    return { status: 200, afterMs: PROMPT_MS, onDelivered: () => {} };
+    return { status: 200, afterMs: PROMPT_MS, onDelivered: () => {}, onEnded: () => {} };
   }
 
   receiveRun(key: string, headers: Headers): PlannedResponse {
     const nominalAt = nominalAtOf(headers);
     const isFirst = !this.calls.some((other) => other.key === key && other.nominalAt === nominalAt);
-    const call: Call = { key, atMs: this.#host.clock.nowMs(), nominalAt, status: null };
+    const taskId = headers['xcron-task-id'] ?? assert.fail('a run does not name its task');
+    const call: Call = { key, taskId, atMs: this.#host.clock.nowMs(), nominalAt, endedAtMs: null, status: null };
     this.calls.push(call);
     const behaviour = this.findOverride(nominalAt) ?? this.behaviours.get(key) ?? 'succeeds';
     const { status, afterMs } = BEHAVIOURS[behaviour](nominalAt, isFirst);
     const recordStatus = (): void => {
       call.status = status;
     };
-    if (headers['xcron-report-token'] === undefined) return { status, afterMs, onDelivered: recordStatus };
+    const onEnded = (): void => {
+      call.endedAtMs ??= this.#host.clock.nowMs();
+    };
+    if (headers['xcron-report-token'] === undefined) return { status, afterMs, onDelivered: recordStatus, onEnded };
 
     // With `completion: report`, the target accepts the run at once, and reports its outcome later.
     const report = async (): Promise<void> => {
@@ -111,7 +123,8 @@ export class Targets {
       const reply = await this.#host.send('POST', path, body, { authorization });
       if (reply !== null && isAccepted(reply)) recordStatus();
     };
-    return { status: 202, afterMs: PROMPT_MS, onDelivered: () => this.#host.after(afterMs + REPORT_DELAY_MS, report) };
+    const onDelivered = (): void => this.#host.after(afterMs + REPORT_DELAY_MS, report);
+    return { status: 202, afterMs: PROMPT_MS, onDelivered, onEnded };
   }
 }
 

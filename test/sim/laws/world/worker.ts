@@ -47,10 +47,11 @@ export class Worker {
   }
 
   #run({ lease, path, headers }: PollResponse['jobs'][number]): void {
-    const { status, afterMs, onDelivered } = this.#targets.receiveRun(path.slice('/'.length), headers);
+    const { status, afterMs, onDelivered, onEnded } = this.#targets.receiveRun(path.slice('/'.length), headers);
     this.#host.after(Math.min(afterMs, JOB_DURATION_MAX_MS), () => {
       void this.#poll({ take: 0, wait_ms: 0, results: [{ lease, status }] });
       onDelivered();
+      onEnded();
     });
   }
 

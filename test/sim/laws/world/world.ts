@@ -51,6 +51,8 @@ interface WorldOptions {
 
 export class World implements TargetHost {
   readonly clock: VirtualClock;
+  /** When the node was started, each time. */
+  readonly startsMs: number[] = [];
   readonly targets = new Targets(this);
   readonly #httpTargets = new HttpTargets(this, this.targets);
   readonly #worker: Worker | null;
@@ -88,6 +90,7 @@ export class World implements TargetHost {
   }
 
   async start(): Promise<void> {
+    this.startsMs.push(this.nowMs);
     const { node } = this.#member ?? this.#cluster.restart(NODE_ID);
     while (this.#cluster.leader() === undefined) await this.#step();
     this.#server = createTestServer({ node, clock: this.clock, token: null });
