@@ -3,7 +3,7 @@
  * received, and what the API reports. Two worlds agree if they have the same facts at nearly the same times.
  */
 import assert from 'node:assert/strict';
-import type { Execution } from '../../../src/client/responses.ts';
+import type { Execution, Task } from '../../../src/client/responses.ts';
 import { isExcused } from './exceptions.ts';
 import { omitFields } from './fields.ts';
 import type { Play } from './play.ts';
@@ -52,8 +52,7 @@ export async function collectFacts(play: Play): Promise<Fact[]> {
 async function collectTaskFacts(play: Play, key: string): Promise<Fact[]> {
   const task = await play.readTask(key);
   if (task === null || (await play.isPastRetention(key))) return [];
-  // While a run waits, `next_at` can be its due time or the following one.
-  const next = task.health === 'healthy' ? `, next at ${task.next_at}` : '';
+  const next = task.health === 'healthy' ? `, next at ${await findNextUnsentTime(play, key, task)}` : '';
   // The columns say what became of each due time. The reasons within a column depend on how the run was created.
   const columns = omitFields((await play.readReport(key)) ?? {}, ['outcomes', 'counts_only']);
   return [
@@ -61,6 +60,18 @@ async function collectTaskFacts(play: Play, key: string): Promise<Fact[]> {
     { kind: 'health', key, text: `${task.health}${formatBlocker(task.health_cause)}${next}` },
     ...Object.entries(columns).map(([column, count]): Fact => ({ kind: 'report', key, text: `${column} ${count}` })),
   ];
+}
+
+/**
+ * `next_at` is the first due time that has no run. A plain task gets its run when it can start, and a task with `after`
+ * when it is due. So a time that waits for its turn is the `next_at` of one, and an unsent run of the other.
+ */
+async function findNextUnsentTime(play: Play, key: string, task: Task): Promise<string | null> {
+  const runs = task.open_executions > 0 ? await play.listNewestRuns(key, LISTED_RUNS_MAX) : [];
+  const unsent = runs.findLast(
+    ({ trigger, state, attempts }) => trigger === 'schedule' && state === 'waiting' && attempts.length === 0,
+  );
+  return unsent?.scheduled_at ?? task.next_at;
 }
 
 const formatBlocker = (cause?: Pick<Alert, 'upstream'> | null): string =>

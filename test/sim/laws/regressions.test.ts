@@ -60,6 +60,7 @@ const CASES: Record<string, Case> = {
     scenario: BASE,
   },
   'a dependent task follows `overlap: skip`': toOverlapCase('skip'),
+  'a dependent task follows `overlap: queue`': toOverlapCase('queue'),
   'a dependent task follows `overlap: replace`': toOverlapCase('replace'),
   'two slow tasks take turns under a concurrency of 1': {
     law: 'limit-holds',
