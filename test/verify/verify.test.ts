@@ -101,6 +101,14 @@ describe('the flags of npm run verify', () => {
   });
 });
 
+test('no check draws fresh seeds, so a tree that has passed passes again', () => {
+  const drawsSeeds = ({ command }: Check): boolean =>
+    command.includes('--fresh-seeds') ||
+    (command.includes('test/sim/main.ts') && command.includes('--minutes')) ||
+    (command.includes('test/faults/main.ts') && !command.includes('--scenario') && !command.includes('--seed'));
+  assert.deepEqual(listChecks({ seed: 0, failedBefore: [] }).filter(drawsSeeds), []);
+});
+
 test('a check gets the seed, and fails on a nonzero exit code or a missing file or program', async () => {
   const run = (...command: [string, ...string[]]) =>
     runCheckProcess(check('one', 'computes', { command }), 5, new AbortController().signal);
