@@ -102,7 +102,9 @@ export class Play {
 
   async listNewestRuns(key: string, count: number): Promise<readonly Execution[]> {
     const reply = await this.ask<Page<Execution>>('GET', `${pathOf(key)}/executions?limit=${count}`);
-    return isAccepted(reply) ? reply.json.items : [];
+    if (reply.status === 404) return [];
+    assert.ok(isAccepted(reply), reply.text);
+    return reply.json.items;
   }
 
   /** Replaces the relative times of `fields.ts` in a value. */

@@ -2,12 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Case, formatReplayCommand, judgeCase, narrowCase } from './cases.ts';
-import { PLAIN_TASK, type Scenario, type TaskPlan } from './scenario.ts';
+import { PLAIN_TASK, type Scenario } from './scenario.ts';
 import { ALERTS_URL } from './world/targets.ts';
 
 const BASE: Scenario = { startDate: '2027-02-24', cadence: 'hourly', a: PLAIN_TASK, b: null, steps: [] };
 const JOB = { ...PLAIN_TASK, isJob: true };
-const SLOW: TaskPlan = { ...PLAIN_TASK, target: 'slow' };
 const ALERTING = { on_failure: { url: ALERTS_URL } };
 
 const toOverlapCase = (overlap: string): Case => ({
@@ -62,10 +61,10 @@ const CASES: Record<string, Case> = {
   'a dependent task follows `overlap: skip`': toOverlapCase('skip'),
   'a dependent task follows `overlap: queue`': toOverlapCase('queue'),
   'a dependent task follows `overlap: replace`': toOverlapCase('replace'),
-  'two slow tasks take turns under a concurrency of 1': {
+  'the runs of a slow task take turns under a concurrency of 1': {
     law: 'limit-holds',
-    choice: { operation: 'trial', limit: 'single' },
-    scenario: { ...BASE, a: SLOW, b: { ...SLOW, schedule: 'same' } },
+    choice: { operation: 'trial', limit: 'single', isBusy: true },
+    scenario: BASE,
   },
   'a backlog is sent at the rate of its limit, although its task is edited': {
     law: 'limit-holds',

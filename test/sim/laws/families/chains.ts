@@ -131,7 +131,7 @@ const trialApart: Law<TrialChoice> = {
 };
 
 /** A target can respond to a node that is killed before it has recorded the response. */
-export const losesResponses = (scenario: Scenario): boolean => hasStep(scenario, 'downtime');
+const losesResponses = (scenario: Scenario): boolean => hasStep(scenario, 'downtime');
 
 /** After any history, a repair sends what is lacking in order, repeats no success, and leaves nothing to retry. */
 const repairOnce: Law<{ readonly failing: Key; readonly target: Behaviour }> = {

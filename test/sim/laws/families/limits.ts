@@ -10,7 +10,7 @@ import { assertSameFacts, collectFacts, type Fact, isReportOf } from '../facts.t
 import { anyField, type Fields, SLOW_INTERVAL_MS, WIDER_LIMITS } from '../fields.ts';
 import { forActiveTasks, type Law, namesOf } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
-import { type Scenario, type TaskPlan, usesField, withWideLimits } from '../scenario.ts';
+import { hasStep, type Scenario, type TaskPlan, usesField, withWideLimits } from '../scenario.ts';
 import { isAccepted, pathOf, toTimestamp } from '../world/api.ts';
 import type { Call } from '../world/targets.ts';
 import { assertNoRepetition } from './chains.ts';
@@ -21,7 +21,7 @@ type Limit = keyof typeof WIDER_LIMITS;
 
 /** The time in which a limit that has become free must admit the next run. */
 const ADMISSION_MS = 15_000;
-const LISTED_RUNS_MAX = 200;
+const LISTED_RUNS_MAX = 100;
 
 /** What happens before each step. */
 const OPERATIONS = {
@@ -43,6 +43,8 @@ interface LimitChoice {
   readonly field?: Fields;
   /** The limit of each task that the scenario gives none. */
   readonly limit?: Limit;
+  /** Makes the runs of `a` longer than their period, because few other scenarios reach a limit. */
+  readonly isBusy?: boolean;
   readonly hasUpstream?: boolean;
 }
 
@@ -134,6 +136,12 @@ function withLimit(scenario: Scenario, limit: Limit | undefined): Scenario {
   return { ...scenario, a: add(scenario.a), b: scenario.b && add(scenario.b) };
 }
 
+const toBusy = (scenario: Scenario): Scenario => ({
+  ...scenario,
+  cadence: 'fiveMinutes',
+  a: { ...scenario.a, target: 'slower' },
+});
+
 const selectDueCounts = (facts: readonly Fact[]): Fact[] => facts.filter((fact) => isReportOf(fact, 'due'));
 
 /** A limit is never exceeded, delays a run only while it is in use, and neither repeats a run nor loses a due time. */
@@ -146,10 +154,11 @@ const limitHolds: Law<LimitChoice> = {
     // The operation `swap-limit` changes this field.
     field: anyField.filter((field) => !('limit' in field)),
     limit: fc.constantFrom(...namesOf(WIDER_LIMITS)),
+    isBusy: fc.boolean(),
     hasUpstream: fc.constantFrom(false, false, true),
   }),
-  async check(trial, { operation, field = {}, limit, hasUpstream = false }) {
-    const scenario = withLimit(trial.scenario, limit);
+  async check(trial, { operation, field = {}, limit, isBusy = false, hasUpstream = false }) {
+    const scenario = withLimit(isBusy ? toBusy(trial.scenario) : trial.scenario, limit);
     const upstream = hasUpstream ? addDoneUpstream(scenario, 'daily') : {};
     const operate = (play: Play): Promise<unknown> => OPERATIONS[operation](play, field);
     const history = new LimitHistory();
@@ -180,6 +189,8 @@ const limitHolds: Law<LimitChoice> = {
 
     // A run that a backlog skips does not count toward `max_runs`, so it frees another due time.
     if (isExcused('maxRunsCompletes', usesField(scenario, 'max_runs') || 'max_runs' in field)) return;
+    // The report counts a backfilled time from before the task's creation only once it is sent.
+    if (isExcused('manualRunOutsideSchedule', hasStep(scenario, 'backfill'))) return;
     const unlimited = await trial.observe({ ...upstream, betweenSteps: operate }, withWideLimits(scenario));
     assertSameFacts(selectDueCounts(unlimited), selectDueCounts(limited));
   },
