@@ -2,6 +2,7 @@
 import fc from 'fast-check';
 import { hashText, mix } from '../../../src/sim/hash.ts';
 import { ACCOUNT_LAWS } from './families/accounts.ts';
+import { ADVICE_LAWS } from './families/advice.ts';
 import { CHAIN_LAWS } from './families/chains.ts';
 import { DEPENDENCY_LAWS } from './families/dependencies.ts';
 import { DRY_RUN_LAWS } from './families/dry-runs.ts';
@@ -20,6 +21,7 @@ const LAWS = {
   ...DRY_RUN_LAWS,
   ...DEPENDENCY_LAWS,
   ...CHAIN_LAWS,
+  ...ADVICE_LAWS,
   ...JOB_LAWS,
   ...LIMIT_LAWS,
   ...ACCOUNT_LAWS,

@@ -142,7 +142,7 @@ export function assertSameFacts(
 export async function describeWorld(play: Play): Promise<string> {
   const lines = [...play.definitions].map(([key, definition]) => `task ${key} ${JSON.stringify(definition)}`);
   lines.push(...(await collectFacts(play)).map(formatFact));
-  for (const key of play.keys) {
+  for (const key of new Set([...play.keys, ...play.world.targets.calls.map((call) => call.key)])) {
     const runs = await play.listNewestRuns(key, LISTED_RUNS_MAX);
     for (const run of runs.toReversed()) lines.push(`run ${key} ${formatRun(run)}`);
   }

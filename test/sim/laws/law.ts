@@ -40,8 +40,7 @@ export class Trial {
     const play = new Play(scenario, variation);
     try {
       await play.run();
-      this.#print?.(await describeWorld(play));
-      return await inspect(play);
+      return await inspect(play).finally(async () => this.#print?.(await describeWorld(play)));
     } finally {
       await play.world.kill();
     }

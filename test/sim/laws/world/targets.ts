@@ -43,6 +43,8 @@ export interface Call {
   readonly taskId: string;
   readonly atMs: number;
   readonly nominalAt: string;
+  /** After jitter and a move to a workday. */
+  readonly dueAt: string;
   /** When the connection was closed or the worker's handler returned. Null until then. */
   endedAtMs: number | null;
   /** Null until the response is delivered. It stays null if xcron gives up first. */
@@ -103,7 +105,8 @@ export class Targets {
     const nominalAt = nominalAtOf(headers);
     const isFirst = !this.calls.some((other) => other.key === key && other.nominalAt === nominalAt);
     const taskId = headers['xcron-task-id'] ?? assert.fail('a run does not name its task');
-    const call: Call = { key, taskId, atMs: this.#host.clock.nowMs(), nominalAt, endedAtMs: null, status: null };
+    const dueAt = headers['xcron-scheduled-at'] ?? assert.fail('a run does not name its due time');
+    const call: Call = { key, taskId, atMs: this.#host.clock.nowMs(), nominalAt, dueAt, endedAtMs: null, status: null };
     this.calls.push(call);
     const behaviour = this.findOverride(nominalAt) ?? this.behaviours.get(key) ?? 'succeeds';
     const { status, afterMs } = BEHAVIOURS[behaviour](nominalAt, isFirst);
