@@ -71,6 +71,11 @@ const CASES: Record<string, Case> = {
     choice: { operation: 'describe', limit: 'slow' },
     scenario: { ...BASE, cadence: 'fiveMinutes', steps: [{ action: 'wait', key: 'a', afterPeriods: 13.37 }] },
   },
+  'the repair of a time that downtime has skipped ends the block of an earlier night': {
+    law: 'follow-advice',
+    choice: { failure: 'downtime', broken: 'b', asked: 'c', after: ['b'], aside: 'nothing', hasShortHistory: false },
+    scenario: { ...BASE, a: { ...PLAIN_TASK, target: 'refuses' }, b: { ...PLAIN_TASK, schedule: 'same' } },
+  },
   'a paused dependent job gives up, and alerts': {
     law: 'done-upstream',
     choice: 'once',
@@ -241,6 +246,13 @@ const CASES: Record<string, Case> = {
     },
   },
 };
+
+for (const failure of ['refused', 'backoff', 'stopped', 'unknown', 'downtime'])
+  CASES[`the advice completes a night whose first step is broken: ${failure}`] = {
+    law: 'follow-advice',
+    choice: { failure, broken: 'a', asked: 'c', after: ['b'], aside: 'pause', hasShortHistory: true },
+    scenario: BASE,
+  };
 
 for (const [title, given] of Object.entries(CASES))
   test(title, async () => {
