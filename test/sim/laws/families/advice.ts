@@ -202,9 +202,11 @@ const followAdviceLaw: Law<AdviceChoice> = {
       ...(hasShortHistory && { history: { runs: 1 } }),
       ...(key === broken && needed),
     });
-    const { a, b, steps } = trial.scenario;
+    // If downtime ends on a day off, its times are not yet missed: they wait for a workday.
+    const given = failure === 'downtime' ? withoutFields(trial.scenario, 'except', 'otherwise') : trial.scenario;
+    const { a, b, steps } = given;
     const scenario: Scenario = {
-      ...trial.scenario,
+      ...given,
       a: { ...a, fields: { ...a.fields, ...fieldsOf('a') } },
       b: b && { ...b, fields: { ...b.fields, ...fieldsOf('b') } },
     };
@@ -236,9 +238,9 @@ const followAdviceLaw: Law<AdviceChoice> = {
 
       // A step with its own schedule can belong to another night than the others, and then has its own picture.
       const picturePaths = (inheritsAll ? [asked] : [asked, ...STEP_KEYS]).map((key) => `${pathOf(key)}/chain`);
-      // A time that such a step has missed has no run, so the user selects it.
-      if (!inheritsAll && failure === 'downtime')
-        picturePaths.push(`${pathOf('b')}/chain?at=${dueTimes.findNewest('b', play.world.nowMs)}`);
+      // A missed time has no run there, so the user selects it.
+      for (const key of !inheritsAll && failure === 'downtime' ? play.keys : [])
+        picturePaths.push(`${pathOf(key)}/chain?at=${dueTimes.findNewest(key, play.world.nowMs)}`);
       const followed = await followAdvice(play, picturePaths);
       const record = ['after this advice and these warnings:', ...followed].join('\n');
       for (const key of STEP_KEYS) {
