@@ -93,7 +93,7 @@ export const EXCEPTIONS = {
   },
   backfillNeedsUpstream: {
     page: 'dependencies.md',
-    quote: 'A backfill of a dependent task does wait: each of its runs needs the upstream run for that time.',
+    quote: 'a backfill of a dependent task likewise sends only the times whose upstream run has succeeded or still may.',
   },
   manualRunOutsideSchedule: { page: 'tasks.md', quote: 'To add one run outside the schedule' },
   queuedRunWaits: { page: 'schedules.md', quote: '| `queue` | The new run waits.' },
@@ -106,7 +106,7 @@ export const EXCEPTIONS = {
   skipWaitsForChain: {
     page: 'dependencies.md',
     quote:
-      "While a run of a trial or a repair is unfinished, its task's `overlap: skip` acts like `queue`, so several held due times merge into one, and a trial that keeps retrying holds tonight's run.",
+      "While a run of a trial is unfinished, its task's `overlap: skip` acts like `queue`, so several held due times merge into one, and a trial that keeps retrying holds tonight's run.",
   },
   cancelledTaskComesBack: {
     page: 'tasks.md',
