@@ -93,7 +93,8 @@ export const EXCEPTIONS = {
   },
   backfillNeedsUpstream: {
     page: 'dependencies.md',
-    quote: 'a backfill of a dependent task likewise sends only the times whose upstream run has succeeded or still may.',
+    quote:
+      'a backfill of a dependent task likewise sends only the times whose upstream run has succeeded or still may.',
   },
   manualRunOutsideSchedule: { page: 'tasks.md', quote: 'To add one run outside the schedule' },
   queuedRunWaits: { page: 'schedules.md', quote: '| `queue` | The new run waits.' },
