@@ -44,7 +44,8 @@ import {
   transferLeadership,
   undrainNode,
 } from './operation.ts';
-import { AddMemberForm, NodeOperations, OperationDialog } from './operations.tsx';
+import { OperationDialog } from './operation-dialog.tsx';
+import { AddMemberForm, NodeOperations } from './operations.tsx';
 import { useClusterHistory } from './use-cluster-history.ts';
 
 const REFRESH_INTERVAL_MS = 2_000;

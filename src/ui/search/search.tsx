@@ -2,7 +2,7 @@ import { useEffect, useId, useState } from 'preact/hooks';
 import { PAYLOAD_SEARCH_NOTE } from '../../tasks/task-summary.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { ClusterOperation } from '../cluster/operation.ts';
-import { OperationDialog } from '../cluster/operations.tsx';
+import { OperationDialog } from '../cluster/operation-dialog.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { areShortcutsOn, isTyping } from '../components/keyboard-help.tsx';
