@@ -44,8 +44,11 @@ for (const [nights, runs] of [
     await backfill('dump', { ...REPEAT, to: undefined });
     await clock.advance('3h');
     assert.equal(takeCalls().length, 3 * nights - 2);
+    const listMissed = async () =>
+      (await Array.fromAsync(fixture.client().missed())).map(({ task, from }) => `${task.key} ${from.slice(8, 16)}`);
+    assert.deepEqual((await listMissed()).sort(), ['prune 02T02:00', 'upload 02T02:00']);
     await backfill('dump', REPAIR);
-    assert.deepEqual(await settle(), listSteps('02T02:00'));
+    assert.deepEqual([await settle(), await listMissed()], [listSteps('02T02:00'), []]);
     // The target can recognize the second request of the repetition, and no step repeats its first id.
     assert.deepEqual(
       listSteps('02T02:00').map((call) => [ids[call].length, new Set(ids[call]).size]),

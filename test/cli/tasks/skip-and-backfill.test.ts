@@ -47,7 +47,7 @@ test('task backfill covers a long range in several requests, and supports --dry-
   const backfill = (...more: readonly string[]) => run('backfill', 'key:report', ...more);
   assert.equal((await backfill(...range, '--dry-run')).out, '1464 runs would be requested');
   assert.equal((await backfill(...range)).out, '1464 runs requested');
-  const again = '0 runs requested; 1464 had run already (--again runs them, too)';
+  const again = '0 runs requested; 1464 had run already or are in progress (--again repeats those that have run)';
   assert.equal((await backfill(...range)).out, again);
   assert.equal((await backfill('--stop', '--dry-run')).out, '2 backfills would be stopped');
   assert.equal((jsonBodyOf(await api.inject('GET', '/v1/tasks/key:report')).backfills as unknown[]).length, 2);

@@ -60,13 +60,15 @@ async function forecastTrial(params: TrialParams, context: ReadContext): Promise
   return blockingKeys;
 }
 
+interface ScopedForecast extends BackfillForecast, Pick<ForecastFacts, 'assumedKeys'> {}
+
 async function forecastBackfills(
   params: BackfillParams,
   context: ReadContext,
-): Promise<ReadonlyMap<TaskId, BackfillForecast>> {
+): Promise<ReadonlyMap<TaskId, ScopedForecast>> {
   const { projection, planner, clock } = context;
   const reader = new UpstreamReader(projection, () => {});
-  const forecasts = new Map<TaskId, BackfillForecast>();
+  const forecasts = new Map<TaskId, ScopedForecast>();
   const successesByKey = new Map<string, readonly Execution[]>();
   for (const { taskId, spans } of params.backfills) {
     const task = await projection.readTask(taskId);
@@ -80,7 +82,7 @@ async function forecastBackfills(
     const checkedSpans: (readonly CheckedDueTime[])[] = [];
     for (const runs of planned) checkedSpans.push(await checkRuns(task, runs, facts, context));
     const forecast = summarizeDueTimes(checkedSpans);
-    forecasts.set(taskId, forecast);
+    forecasts.set(taskId, { ...forecast, assumedKeys });
 
     // A run that waits already continues, unless something still blocks it.
     const released = summarizeDueTimes([await checkRuns(task, waiting, facts, context)]).runs;

@@ -23,13 +23,11 @@ export async function createRangeTrimmer(summary: TaskSummary, node: SchedulerNo
   const readStatus = createStatusReader({ task, runs, ...history }, planner);
   const backfills = [...(task.backfilled ?? []), ...(task.backfills ?? [])];
 
-  /** A dead letter is listed under the failures. A run that failed in an outage and was skipped is in no other list. */
+  /** A run that failed in an outage and was skipped has no dead letter, so it is in no other list. */
   function isListed(dueAtMs: number): boolean {
     const { status, run } = readStatus(planner.nominalMs(schedule, dueAtMs));
-    if (run?.state === 'failed') return false;
-    return (
-      status === 'missed' || ((status === 'unrecorded' || status === 'failed') && !backfills.some(overlaps(dueAtMs)))
-    );
+    const isInDoubt = status === 'unrecorded' || (status === 'failed' && run?.state !== 'failed');
+    return status === 'missed' || (isInDoubt && !backfills.some(overlaps(dueAtMs)));
   }
   const skipFrom = (atMs: number, checks: number): DueSpan =>
     (checks < SINGLE_CHECKS_MAX ? undefined : backfills.find(overlaps(atMs))) ?? { fromMs: atMs, throughMs: atMs };

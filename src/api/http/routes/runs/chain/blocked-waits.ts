@@ -33,7 +33,7 @@ export async function describeBlockedWaits(
         const cause = (isBlocked && causes.get(key)) || key;
         if (warnings.has(cause) || repaired.some((step) => step.task.definition.key === cause)) continue;
         const run = `the run of ${formatStepName(task)} due at ${toTimestamp(scheduledAtMs)}`;
-        const remedy = `start the repair of that time at ${cause}, with "failed" (--failed)`;
+        const remedy = `start the repair of that time at ${cause}, with "failed" (--failed), or if it was stopped, with "again" (--again) and without "chain"`;
         warnings.set(cause, `${run} stays blocked by ${cause}: ${remedy}`);
       }
   }
