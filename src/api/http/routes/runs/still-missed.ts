@@ -47,7 +47,8 @@ export async function createRangeTrimmer(summary: TaskSummary, node: SchedulerNo
       throughMs = planner.latestFireMs(schedule, fromMs, Math.max(fromMs, skipFrom(throughMs, checks).fromMs - 1));
     return {
       fromMs: fromMs === firstMs ? range.fromMs : fromMs,
-      throughMs: throughMs === lastMs ? range.throughMs : throughMs,
+      // Like an untrimmed range, it ends just before the due time that was sent.
+      throughMs: throughMs === lastMs ? range.throughMs : findNextMs(throughMs) - 1,
     };
   };
 }

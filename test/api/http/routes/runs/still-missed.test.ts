@@ -26,7 +26,7 @@ async function startAfterDowntime(t: TestContext, fields: object) {
 test('a time that has missed its start_within is only among the failures, and is sent once', async (t) => {
   const fields = { start_within: '2s', delivery: 'at_most_once', retry: undefined };
   const { readMissed, listMissed, backfill, client, url, settle, takeCalls } = await startAfterDowntime(t, fields);
-  assert.deepEqual(await listMissed(), ['02:00-03:00']);
+  assert.deepEqual(await listMissed(), ['02:00-03:59']);
   assert.equal((await Array.fromAsync(client().failures())).length, 1);
   for (const { from, through } of await readMissed()) await backfill(from, through);
   assert.equal((await send(`${url()}/v1/dead-letters/retry`, { filter: { all: true } })).json.done, 1);
@@ -42,7 +42,7 @@ test('a range loses the times that are sent, and a time that fails moves to the 
   assert.deepEqual(await listMissed(), ['03:00-04:29']);
   statuses.sync = 400;
   await backfill('2027-03-01T04:00:00Z');
-  assert.deepEqual(await listMissed(), ['03:00-03:00']);
+  assert.deepEqual(await listMissed(), ['03:00-03:59']);
   await backfill('2027-03-01T03:00:00Z');
   assert.deepEqual(await listMissed(), []);
 });
