@@ -260,7 +260,7 @@ test('a task whose schedule ends during downtime alerts', async (t) => {
 for (const cause of ['no_sender', 'target_down'])
   test(`after ${cause}, the command of a third step names the first one, with --chain`, async (t) => {
     const { put, statuses, stopUntil, advance, listValues, listSpans, followAlert } = await start(t);
-    await put('a', {}, 'plain');
+    const { task: first } = await put('a', { name: 'secret' }, 'plain');
     await put('b', after('a'), 'plain');
     await put('c', after('b'));
     await advance('12:06');
@@ -273,7 +273,24 @@ for (const cause of ['no_sender', 'target_down'])
     await advance('12:34');
     assert.deepEqual([reason, listSpans(), listValues('c')], [cause, ['12:10-12:15'], UNTIL_1230]);
     assert.deepEqual([listValues('a').length, listValues('b').length], [6, 6]);
-    assert.match(text, /set "misfire: all" on task a\./);
+    assert.ok(text.includes(`set "misfire: all" on task ${first.id}.`) && !text.includes('secret'), text);
+  });
+
+for (const [first, second, values] of [
+  ['*/5 * * * *', '*/5 * * * *', UNTIL_1230],
+  ['3/5 * * * *', '*/5 * * * *', UNTIL_1230],
+  ['*/5 * * * *', '8/10 * * * *', ['1208', '1218', '1228']],
+] as const)
+  test(`the command of a step on ${second} also sends what it needs of its upstream task on ${first}`, async (t) => {
+    const { put, stopUntil, advance, listValues, followAlert } = await start(t);
+    await put('a', { schedule: first }, 'plain');
+    await put('b', { schedule: second, after: ['a'] });
+    await advance('12:06');
+    await stopUntil(at('12:21'));
+    await advance('12:29');
+    await followAlert();
+    await advance('12:34');
+    assert.deepEqual(listValues('b'), values);
   });
 
 test('a step after two tasks that have lost the times names both', async (t) => {

@@ -5,6 +5,8 @@ import type { SchedulePlanner } from '../occurrences/due-times.ts';
 import { sendsAllRuns } from '../runs/sends-all-runs.ts';
 import type { DueSpan, LostTimes, Task } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
+import { lastNominalMs } from '../upstream/nominal-times.ts';
+import { isInherited } from '../upstream/upstream.ts';
 import { findCallbackReferences } from '../variables/references.ts';
 import { evaluateVariable, type RunFacts } from '../variables/values.ts';
 import type { Message } from './formats.ts';
@@ -15,6 +17,8 @@ import { formatShortLabel, toTaskJson } from './run-content.ts';
 export interface LossSource {
   readonly task: TaskSummary;
   readonly reason: LossReason;
+  /** Its due times that the lost ones need. */
+  readonly span: DueSpan;
 }
 
 const LOSS_CAUSES: Readonly<Record<LossReason, string>> = {
@@ -47,6 +51,22 @@ export function hasLostValues(
   );
 }
 
+/** Returns the due times of an upstream task for which the runs of this span wait. */
+export function findUpstreamSpan(
+  { definition: { schedule } }: TaskSummary,
+  { fromMs, throughMs }: DueSpan,
+  upstream: TaskSummary,
+  planner: SchedulePlanner,
+): DueSpan {
+  if (isInherited(schedule)) return { fromMs, throughMs };
+  function findAwaitedMs(dueAtMs: number): number {
+    const nominalMs = lastNominalMs(upstream, 0, planner.nominalMs(schedule, dueAtMs), planner);
+    return (nominalMs && planner.firstFireFromNominalMs(upstream.definition.schedule, nominalMs)) ?? dueAtMs;
+  }
+  const lastMs = planner.latestFireMs(schedule, fromMs, throughMs);
+  return { fromMs: findAwaitedMs(fromMs), throughMs: findAwaitedMs(lastMs) };
+}
+
 /** Whether the task has caught up. Slow work succeeds between its skips, so a backlog needs a day without one. */
 export function isLossOver(task: Task, lost: LostTimes, sources: readonly LossSource[], nowMs: number): boolean {
   if (task.finishedAtMs !== null) return true;
@@ -54,6 +74,9 @@ export function isLossOver(task: Task, lost: LostTimes, sources: readonly LossSo
   const isBehind = sources.some((source) => (source.task.nextAtMs ?? Infinity) <= nowMs);
   return !isBehind && (task.lastSuccessMs ?? 0) > (isBacklog ? lost.lastAtMs + DAY_MS : lost.throughMs);
 }
+
+const wouldAllHelp = ({ definition: { misfire, overlap, startWithinMs } }: TaskSummary): boolean =>
+  misfire !== 'all' && startWithinMs === undefined && sendsAllRuns({ misfire: 'all', overlap });
 
 export function buildLossMessage(
   task: Task,
@@ -63,20 +86,22 @@ export function buildLossMessage(
 ): Message {
   const [{ task: first, reason }] = sources;
   const lastMs = planner.latestFireMs(task.definition.schedule, fromMs, throughMs);
-  const [from, through, to] = [fromMs, lastMs, throughMs + 1].map((ms) => new Date(ms).toISOString());
-  const commands = sources.map(({ task: { taskId, definition }, reason }) => {
+  const format = (ms: number): string => new Date(ms).toISOString();
+  const [from, through] = [fromMs, lastMs].map(format);
+  const commands = sources.map(({ task: { taskId, definition }, reason, span }) => {
     // An outage also fails some of its runs. A request that must not arrive twice is left to the operator.
     const hasFailedRuns = reason === 'target_down' && definition.delivery === 'at_least_once';
     const flags = `${taskId === task.taskId ? '' : ' --chain'}${hasFailedRuns ? ' --failed' : ''}`;
-    return `"xcron task backfill ${taskId}${flags} --from ${from} --to ${to}"`;
+    return `"xcron task backfill ${taskId}${flags} --from ${format(span.fromMs)} --to ${format(span.throughMs + 1)}"`;
   });
-  const { misfire, overlap, startWithinMs } = first.definition;
-  const wouldAllHelp = misfire !== 'all' && startWithinMs === undefined && sendsAllRuns({ misfire: 'all', overlap });
+  const skippers = new Set(isInherited(task.definition.schedule) ? [first] : [first, task]);
+  // The recipient may not be allowed to read the name of an upstream task.
+  const labels = [...skippers].filter(wouldAllHelp).map((one) => (one === task ? formatShortLabel(one) : one.taskId));
   const subject = `Task ${formatShortLabel(task)} has skipped runs`;
   const sentences = [
     `${subject} from ${from} through ${through}, because ${LOSS_CAUSES[reason]}. No other run has their variables.`,
     `To send them, run ${commands.join(', and then ')}.`,
-    wouldAllHelp && `To keep such runs, set "misfire: all" on task ${formatShortLabel(first)}.`,
+    labels.length > 0 && `To keep such runs, set "misfire: all" on task ${labels.join(' and on task ')}.`,
     !isOver && 'If it skips more, the next alert comes when it has caught up.',
   ];
   const body = { type: 'execution.skipped', task: toTaskJson(task), reason, from, through };

@@ -1,9 +1,9 @@
-import type { Projection } from '../../../store/state/projection.ts';
 import { STALL_ALERT_AFTER_MS } from '../../../tasks/limits.ts';
 import { toNamespacedKey } from '../../../tasks/namespaced-key.ts';
 import { findLossReason } from '../../../tasks/notifications/lost-times.ts';
 import {
   buildLossMessage,
+  findUpstreamSpan,
   hasLostValues,
   isLossOver,
   type LossSource,
@@ -11,6 +11,7 @@ import {
 import type { DueSpan, TaskId } from '../../../tasks/task.ts';
 import { encodeTaskKeyRowKey } from '../../../tasks/task-key.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
+import { isInherited } from '../../../tasks/upstream/upstream.ts';
 import type { NotificationAppender } from '../../delivery/outcome-deciders.ts';
 import { getDueTimeFacts } from '../../delivery/run-facts.ts';
 import type { NodeContext } from '../../replication/node-context.ts';
@@ -30,7 +31,7 @@ export async function checkLostTimes(taskId: TaskId, options: LostTimesOptions, 
   const task = await projection.readTask(taskId);
   if (task?.lostTimes === undefined || task.state === 'cancelled') return Infinity;
   const lost = task.lostTimes;
-  const [first, ...others] = await readSources(task, lost, projection, new Set());
+  const [first, ...others] = await readSources(task, lost, options, new Set());
   const isLost = first !== undefined && hasLostValues(task, lost, planner, (ms) => getDueTimeFacts(task, ms, planner));
   const nowMs = clock.nowMs();
   const isOver = !isLost || isLossOver(task, lost, [first, ...others], nowMs);
@@ -49,22 +50,26 @@ export async function checkLostTimes(taskId: TaskId, options: LostTimesOptions, 
 async function readSources(
   task: TaskSummary,
   span: DueSpan,
-  projection: Projection,
+  options: LostTimesOptions,
   seen: Set<string>,
 ): Promise<readonly LossSource[]> {
-  const { namespace, after = [] } = task.definition;
+  const { projection, planner } = options;
+  const { namespace, schedule, after = [] } = task.definition;
   const skips = task.records.filter(
     ({ fromMs = Infinity, throughMs = 0 }) => fromMs <= span.throughMs && span.fromMs <= throughMs,
   );
+  // A task with its own schedule skips its times by itself, but its backfill still needs the upstream runs.
+  const mayLackUpstream = !isInherited(schedule) || skips.some(({ reason }) => reason === 'upstream');
   const sources: LossSource[] = [];
-  for (const key of skips.some(({ reason }) => reason === 'upstream') ? after : []) {
+  for (const key of mayLackUpstream ? after : []) {
     if (seen.has(key)) continue;
     seen.add(key);
     const row = await projection.readKey(encodeTaskKeyRowKey(toNamespacedKey(namespace, key)));
     const upstream = row && (await projection.readTaskSummary(row.taskId));
-    if (upstream !== undefined) sources.push(...(await readSources(upstream, span, projection, seen)));
+    if (upstream !== undefined)
+      sources.push(...(await readSources(upstream, findUpstreamSpan(task, span, upstream, planner), options, seen)));
   }
   // The history may have dropped the records of the task's own span.
   const reason = findLossReason(task, task.lostTimes === span ? [task.lostTimes] : skips);
-  return sources.length > 0 || reason === undefined ? sources : [{ task, reason }];
+  return sources.length > 0 || reason === undefined ? sources : [{ task, reason, span }];
 }
