@@ -19,5 +19,5 @@ export function adviseOnTimeouts({ kind, target, cause }: ReportedCause): string
   if (cause !== 'timeout' && !isAtProxy) return null;
   const command = `xcron target set ${shellQuote(getTargetOrigin(target))} --concurrency N`;
   const timeouts = isAtProxy ? "the proxy's timeout and the task's" : "the task's timeout";
-  return `If the host is overloaded, limit it to a little more than its number of workers (${command}). If the work is long, raise ${timeouts} (xcron task update ID --timeout 10m).`;
+  return `If the host is overloaded, limit it to a little more than its number of workers (${command}). If the work is long, raise ${timeouts} (xcron task update ID --timeout 30m).`;
 }

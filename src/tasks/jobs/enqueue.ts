@@ -12,6 +12,7 @@ import {
 import { buildDefinition, type DecisionContext, parseDraftSchedule, parseUpdatedSchedule } from '../decide/decide.ts';
 import { changedFields, pickChanges } from '../decide/put.ts';
 import type { Execution } from '../execution.ts';
+import { resolveUpsertedTimeout } from '../fields/timeout-kind.ts';
 import { FINISHED_TASK_RETENTION_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { effectiveNowMs } from '../occurrences/plan-due-time.ts';
@@ -155,7 +156,10 @@ function planChange(
   schedule: Schedule = task.definition.schedule,
   memory: KeyMemory = task.memory ?? {},
 ): EnqueuePlan {
-  const changed = changedFields(task.definition, buildDefinition(draft, schedule));
+  const changed = changedFields(
+    task.definition,
+    buildDefinition(resolveUpsertedTimeout(draft, task.definition), schedule),
+  );
   if (changed.length === 0) return { kind: 'unchanged', task };
   return { kind: 'change', task, changes: pickChanges(changed, draft), memory };
 }

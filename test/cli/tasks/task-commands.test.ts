@@ -441,7 +441,7 @@ describe('task list, get, history', () => {
   test('task history suggests a longer timeout if an attempt timed out', async (t) => {
     const attempts = [{ number: 1, result: 'failed', status: null, error: 'headers_timeout' }];
     const node = await startFakeNode(t, () => page([JSON.stringify({ id: '1-2', run: 7, attempts })]));
-    assert.match((await runCliInProcess(['task', 'history', '1', '--server', node.url])).err, /--timeout 10m/);
+    assert.match((await runCliInProcess(['task', 'history', '1', '--server', node.url])).err, /--timeout 30m/);
   });
 
   test('task history names the cause and the remedy of a status, but not for a worker', async (t) => {

@@ -19,27 +19,27 @@ for (const [title, fields, others, expectedS] of [
       [0, 20],
       [0, 45],
     ],
-    75,
+    645,
   ],
-  ['restarts if it was set to 30s', { timeout: '30s' }, [[0, 20]], 50],
+  ['is exact if it was set to 30s', { timeout: '30s' }, [[0, 20]], 30],
   ['is exact with any other value', { timeout: '31s' }, [[0, 20]], 31],
-  ['ignores prompt responses', undefined, [[0, 14]], 30],
-  ['ignores slow responses to later requests', undefined, [[5, 20]], 30],
+  ['ignores prompt responses', undefined, [[0, 14]], 600],
+  ['ignores slow responses to later requests', undefined, [[5, 20]], 600],
   [
-    'does not restart once a later request has had a prompt response',
+    'restarts although a later request has had a prompt response, which a second backend may have sent',
     undefined,
     [
       [0, 20],
       [5, 1],
     ],
-    30,
+    620,
   ],
 ])
   test(`the timeout of a one-time request ${title}`, async () => {
     const cluster = new SendingCluster();
     for (const [laterS, workS] of others) await create(cluster, after(workS), { dueS: DUE_S + laterS });
     const requests = await create(cluster, () => null, { fields });
-    await cluster.runUntil(DUE_S + 80);
+    await cluster.runUntil(DUE_S + expectedS + 5);
     assert.equal(Math.round((requests[0].endedAtMs - requests[0].startedAtMs) / 1_000), expectedS);
   });
 

@@ -9,7 +9,14 @@ test('retries that wait at the sender count as queued, not as in flight', async 
   const cluster = new SendingCluster();
   const batch = [];
   while (batch.length < TASKS)
-    batch.push(await cluster.create({ route: `${HOST}/remind`, schedule: onceAt(5), respond: () => null }));
+    batch.push(
+      await cluster.create({
+        route: `${HOST}/remind`,
+        schedule: onceAt(5),
+        respond: () => null,
+        fields: { timeout: '30s' },
+      }),
+    );
   await cluster.operate({ type: 'set-target', target: HOST, concurrency: 50 });
   await cluster.runUntil(50);
   const [{ in_flight, queued }] = (await cluster.read('/v1/targets/stats')).items;

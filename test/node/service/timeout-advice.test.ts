@@ -14,7 +14,12 @@ for (const [where, response, remedy] of [
   test(`xcron status names both remedies if everything on a route times out ${where}`, async (t) => {
     const cluster = new SendingCluster();
     for (let task = 0; task < 30; task++)
-      await cluster.create({ route: `${HOST}/remind`, schedule: onceAt(5), respond: () => response });
+      await cluster.create({
+        route: `${HOST}/remind`,
+        schedule: onceAt(5),
+        respond: () => response,
+        fields: { timeout: '30s' },
+      });
     await cluster.runUntil(70);
     const body = JSON.stringify(await cluster.read('/v1/health'));
     const node = await startFakeNode(t, () => ({ status: 200, body }));

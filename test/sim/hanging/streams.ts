@@ -1,6 +1,6 @@
 import { createRandom, type Random } from '../../../src/sim/random.ts';
 import { createHost, type HostPlan, throughProxy } from './host-model.ts';
-import { onceAt, SendingCluster } from './sending-cluster.ts';
+import { onceAt, SendingCluster, type Traced } from './sending-cluster.ts';
 import type { HostRequest } from './simulated-hosts.ts';
 
 /** Measures a steady stream of one-time tasks, beside schedules on another path of the host (decision 0041). */
@@ -59,7 +59,7 @@ const drawWorkMs = ({ workS = 0.2, jitter = 80 }: Partial<Work>, random: Random)
 const isSuccess = ({ status }: HostRequest): boolean => status === 200;
 const isUnfinished = ({ hangs, requests }: StreamTask): boolean => hangs !== 'always' && !requests.some(isSuccess);
 
-export async function measureStream(stream: Stream): Promise<StreamFigures> {
+export async function measureStream(stream: Stream): Promise<Traced<StreamFigures>> {
   const { perSecond, durationS, schedules = QUICK_SCHEDULE, maxInFlight, fields } = stream;
   const cluster = new SendingCluster({ maxInFlight });
   const random = createRandom(1, 'stream');
@@ -90,7 +90,7 @@ export async function measureStream(stream: Stream): Promise<StreamFigures> {
 
   const dueTimes = schedules.tasks * Math.floor((endS - 1) / (60 * schedules.everyMinutes));
   const met = scheduled.flat().filter((request) => isSuccess(request) && request.startedAtMs < endS * 1_000);
-  return { ...summarize(tasks, cluster.nowMs), missed: dueTimes - met.length };
+  return { ...summarize(tasks, cluster.nowMs), missed: dueTimes - met.length, traceHash: cluster.traceHash };
 }
 
 function drawTask({ hosts: [all, hanging] = [1, 0], hangOnce = 0, hangAlways = 0 }: Stream, random: Random) {

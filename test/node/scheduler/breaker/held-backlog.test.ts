@@ -6,12 +6,15 @@ const HOST = 'http://app.test';
 const DUE_S = 5;
 /** The requests that were claimed before the window have ended by then. */
 const HELD_S = 250;
+/** An automatic timeout is too long to start a window. */
+const SHORT = { timeout: '30s' };
 
 /** Creates more hanging tasks than a sender can queue, so that the healthy ones behind them are late and unclaimed. */
 async function createBacklog(...healthy) {
   const cluster = new SendingCluster();
   const route = `${HOST}/remind`;
-  for (let task = 0; task < 400; task++) await cluster.create({ route, schedule: onceAt(DUE_S), respond: () => null });
+  for (let task = 0; task < 400; task++)
+    await cluster.create({ route, schedule: onceAt(DUE_S), respond: () => null, fields: SHORT });
   const requests = [];
   const respond = () => ({ status: 200, afterMs: 50 });
   for (const fields of healthy)
@@ -43,7 +46,9 @@ for (const [title, method, path, fields] of [
     const cluster = new SendingCluster();
     const batch = [];
     while (batch.length < 100)
-      batch.push(await cluster.create({ route: `${HOST}/remind`, schedule: onceAt(DUE_S), respond: () => null }));
+      batch.push(
+        await cluster.create({ route: `${HOST}/remind`, schedule: onceAt(DUE_S), respond: () => null, fields: SHORT }),
+      );
     const countOpen = () => batch.flat().filter(({ endedAtMs }) => endedAtMs === null).length;
     await cluster.runUntil(140);
     assert.equal(countOpen(), 1);
@@ -54,7 +59,12 @@ for (const [title, method, path, fields] of [
 
 test('manual retries pass a window, however long they wait for a slot', async () => {
   const cluster = new SendingCluster();
-  const task = { route: `${HOST}/remind`, schedule: onceAt(DUE_S), respond: () => null, fields: { tags: ['all'] } };
+  const task = {
+    route: `${HOST}/remind`,
+    schedule: onceAt(DUE_S),
+    respond: () => null,
+    fields: { ...SHORT, tags: ['all'] },
+  };
   const batch = [];
   while (batch.length < 200) batch.push(await cluster.create(task));
   await cluster.runUntil(HELD_S);

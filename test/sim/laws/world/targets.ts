@@ -20,7 +20,7 @@ export const BEHAVIOURS = {
   flaky: (nominalAt: string) => ({ status: hashText(nominalAt) % 5 === 0 ? 422 : 200, afterMs: PROMPT_MS }),
   'fails-once': (_: string, isFirst: boolean) => ({ status: isFirst ? 500 : 200, afterMs: PROMPT_MS }),
   fails: () => ({ status: 500, afterMs: PROMPT_MS }),
-  /** Outlasts the default timeout. */
+  /** Outlasts the default lease, and a short timeout. */
   slow: () => ({ status: 200, afterMs: 47_000 }),
   /** Also outlasts the shortest period of a scenario. */
   slower: () => ({ status: 200, afterMs: 403_000 }),
