@@ -11,27 +11,35 @@ const DAILY = dailyAt(BACKLOG_START_S);
 const BATCH: TaskGroup = { tasks: 1_000, workS: [1, 10] };
 const SMALL_HOST = { workers: 5, groups: [BATCH] };
 const SHORT_TIMEOUT = { workers: 5, groups: [{ ...BATCH, fields: { timeout: '15s' } }] };
-const HALF_HANGS = { silence: [0, 120], groups: [{ tasks: 600, hang: 50 }] } as const;
-const hanging = (tasks: number, more?: Partial<TaskGroup>): TaskGroup => ({ tasks, hang: 100, ...more });
+/** An automatic timeout is too long to start a window. */
+const TIMEOUT_30S = { fields: { timeout: '30s' } };
+const HALF_HANGS = { silence: [0, 120], groups: [{ tasks: 600, hang: 50, ...TIMEOUT_30S }] } as const;
+const LOST_REQUEST: TaskGroup = { tasks: 1, atS: 20, firstRequest: 'lost', ...TIMEOUT_30S };
+const hanging = (tasks: number, more?: Partial<TaskGroup>): TaskGroup => ({
+  tasks,
+  hang: 100,
+  ...TIMEOUT_30S,
+  ...more,
+});
 const crash = (cluster: SendingCluster) => cluster.crashLeader();
 
-/** Without a window, almost none of these tasks succeeds. */
+/** Almost none of these tasks succeeds without a long timeout, or without a window if a short one ends its request. */
 export const COLLAPSES: readonly PinnedBacklog[] = [
-  { title: 'the host stalls', ...SMALL_HOST, stall: [0, 90], pins: { repeated: 68, delayS: 1_266 } },
+  { title: 'the host stalls', ...SMALL_HOST, stall: [0, 90], pins: { repeated: 0, delayS: 1_204 } },
   {
     title: 'the host stalls behind a proxy',
     ...SMALL_HOST,
     stall: [0, 90],
     proxyS: 60,
-    pins: { repeated: 100, delayS: 1_319 },
+    pins: { repeated: 180, delayS: 1_418 },
   },
-  { title: 'the node restarts', ...SMALL_HOST, steps: [[20, crash]], pins: { repeated: 176, delayS: 1_295 } },
+  { title: 'the node restarts', ...SMALL_HOST, steps: [[20, crash]], pins: { repeated: 60, delayS: 1_185 } },
   {
     title: 'the leader is killed',
     ...SMALL_HOST,
     voters: 3,
     steps: [[20, crash]],
-    pins: { repeated: 176, delayS: 1_294 },
+    pins: { repeated: 60, delayS: 1_186 },
   },
   { title: 'a short timeout needs renewals', ...SHORT_TIMEOUT, pins: { repeated: 365, delayS: 1_671 } },
   {
@@ -45,7 +53,7 @@ export const COLLAPSES: readonly PinnedBacklog[] = [
     title: 'a second path is fast',
     workers: 5,
     groups: [BATCH, { tasks: 360, intervalS: 5, path: 'ping', bypassesWorkers: true, isBackground: true }],
-    pins: { repeated: 255, delayS: 1_406 },
+    pins: { repeated: 0, delayS: 1_115 },
   },
 ];
 
@@ -63,21 +71,20 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
   },
   {
     title: 'a lost request behind 300 hanging tasks',
-    groups: [hanging(300), { tasks: 1, atS: 20, firstRequest: 'lost' }],
+    groups: [hanging(300), LOST_REQUEST],
     pins: { delayS: 671 },
   },
   {
     title: 'a lost request behind hanging tasks, beside schedules that succeed',
-    groups: [
-      hanging(300),
-      { tasks: 1, atS: 20, firstRequest: 'lost' },
-      { tasks: 20, cron: '*/5 * * * *', workS: [8, 12], isBackground: true },
-    ],
+    groups: [hanging(300), LOST_REQUEST, { tasks: 20, cron: '*/5 * * * *', workS: [8, 12], isBackground: true }],
     pins: { delayS: 671 },
   },
   {
     title: '70 daily tasks hang, and 30 lose a request',
-    groups: [hanging(70, { cron: DAILY }), { tasks: 30, cron: DAILY, workS: [1, 2], firstRequest: 'lost' }],
+    groups: [
+      { tasks: 70, hang: 100, cron: DAILY },
+      { tasks: 30, cron: DAILY, workS: [1, 2], firstRequest: 'lost' },
+    ],
     pins: { delayS: 666 },
   },
   // The delay depends on which tasks hang. Of seven seeds, the best needs 305 seconds, and seed 2 is the worst.
@@ -85,7 +92,7 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
   { title: 'another half of that batch hangs', ...HALF_HANGS, seed: 2, pins: { delayS: 1_262 } },
   {
     title: 'target retry after a fix, beside hanging tasks',
-    groups: [hanging(100), { tasks: 10, atS: 20, hangUntilS: 280, firstRequest: 'lost' }],
+    groups: [hanging(100), { tasks: 10, atS: 20, hangUntilS: 280, firstRequest: 'lost', ...TIMEOUT_30S }],
     steps: [[300, (cluster) => cluster.send('POST', '/v1/targets/retry', { url: BACKLOG_ORIGIN })]],
     pins: { delayS: 371 },
   },
@@ -106,8 +113,8 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
     setUp: (cluster) => cluster.send('POST', '/v1/cluster/set-limit', { name: 'mail', rate: '100/h' }),
     silence: [60, 240],
     groups: [
-      { tasks: 130, fields: { limit: 'mail' }, isBackground: true },
-      { tasks: 100, atS: 60 },
+      { tasks: 130, fields: { limit: 'mail', timeout: '30s' }, isBackground: true },
+      { tasks: 100, atS: 60, ...TIMEOUT_30S },
     ],
     pins: { delayS: 180 },
   },
@@ -116,7 +123,7 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
     setUp: (cluster) => cluster.send('PUT', '/v1/targets', { url: BACKLOG_ORIGIN, concurrency: 400 }),
     silence: [0, 60],
     groups: [{ tasks: 2_000, workS: [10, 20] }],
-    pins: { delayS: 170 },
+    pins: { delayS: 712 },
   },
   {
     title: 'a slow path beside a hanging one, behind a proxy',
@@ -124,7 +131,7 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
     groups: [
       { tasks: 2, workS: [16, 28] },
       { tasks: 1, workS: [40, 40] },
-      hanging(150, { path: 'export' }),
+      { tasks: 150, hang: 100, path: 'export' },
       { tasks: 200, atS: 200, workS: [5, 10] },
     ],
     pins: { delayS: 90 },
