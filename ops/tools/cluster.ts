@@ -159,7 +159,12 @@ async function run(): Promise<number> {
   });
   if (await waitUntilReady(() => stopping)) printFirstSteps(nats.url);
   await stopRequested;
-  for (const { child } of nodes) child.kill('SIGTERM');
+  const stopNodes = (): void => {
+    for (const { child } of nodes) child.kill('SIGTERM');
+  };
+  stopNodes();
+  // A second Ctrl-C ends the nodes that still wait for their callbacks.
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, stopNodes);
   const codes = await Promise.all(exits);
   await nats.kill('SIGTERM');
   return Math.max(...codes);

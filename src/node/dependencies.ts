@@ -9,6 +9,7 @@ import type { Projection } from '../store/state/projection.ts';
 import type { ProblemCheck } from '../tasks/cluster/problems.ts';
 import type { NotificationFormat } from '../tasks/notifications/format-names.ts';
 import type { SchedulePlanner } from '../tasks/occurrences/due-times.ts';
+import type { TaskId } from '../tasks/task.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { ClusterEvents } from './cluster/events.ts';
 import type { PeerVersionFilter } from './cluster/peer-versions.ts';
@@ -43,7 +44,7 @@ export interface NodeSettings {
   readonly maxInFlight?: number;
   /** How long this node tolerates a silent leader or, as the leader, a silent quorum or a stalled disk. */
   readonly electionTimeoutMs?: number | undefined;
-  /** How long a shutdown waits for callbacks in flight. */
+  /** How long a shutdown waits for callbacks in flight. Absent: SHORT_STOP_TIMEOUT_MS. */
   readonly stopTimeoutMs?: number;
   /** The time from a write to the next checkpoint. Only tests change it. */
   readonly checkpointIntervalMs?: number;
@@ -136,6 +137,8 @@ export interface NodeEvents extends LeaderEvents, RecoveryEvents, ClusterEvents 
   /** The node's lifecycle state or health has changed. */
   healthChanged(health: NodeHealth): void;
   roleChanged(role: RaftRole, term: number): void;
+  /** A shutdown waits for one request for each of these task ids. The last one times out in `timeoutInMs`. */
+  stopDelayed(taskIds: readonly TaskId[], timeoutInMs: number): void;
   /** Log compaction was postponed because the state snapshot failed. */
   compactionPostponed(error: Error): void;
   /** The journal cannot be written. The node continues without it. */

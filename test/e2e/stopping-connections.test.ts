@@ -49,7 +49,7 @@ test('a node that waits for a callback before it stops closes each connection af
   for (const sendNext of clients) assert.equal((await sendNext()).connection, 'keep-alive');
 
   const exited = node.kill('SIGTERM');
-  await until(async () => (await fetch(`${node.url}/readyz`)).status === 503, node.output);
+  await until(async () => (await fetch(`${node.url}/livez`)).headers.get('connection') === 'close', node.output);
   for (const sendNext of clients) {
     assert.partialDeepStrictEqual(await sendNext(), { connection: 'close', isReused: true });
     assert.partialDeepStrictEqual(await sendNext(), { connection: 'close', isReused: false });

@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
+import { SHORT_STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
 import { ROOT } from '../support/project-files.ts';
 import { trackNodeLog } from './node-logs.ts';
 import { sleep } from './wait.ts';
@@ -44,7 +45,14 @@ export function spawnNode(flags: readonly string[], options: SpawnOptions): Chil
   const [command = '', ...args] = [...wrap, ...node, program, 'serve', ...flags];
   return spawn(command, args, {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    env: { PATH: process.env.PATH, NODE_COMPILE_CACHE: COMPILE_CACHE_DIR, XCRON_FOLLOW_LAUNCHER: '1', ...environment },
+    env: {
+      PATH: process.env.PATH,
+      NODE_COMPILE_CACHE: COMPILE_CACHE_DIR,
+      XCRON_FOLLOW_LAUNCHER: '1',
+      // Otherwise a test that leaves a request hanging would wait ten minutes for its node to stop.
+      XCRON_STOP_TIMEOUT: `${SHORT_STOP_TIMEOUT_MS}ms`,
+      ...environment,
+    },
   });
 }
 

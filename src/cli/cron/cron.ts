@@ -1,6 +1,7 @@
 import { resolve } from 'node:path';
 import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { SHORT_STOP_TIMEOUT_MS } from '../../node/limits.ts';
 import { SENDER_NODE } from '../../raft/types.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { dependsOnTaskId, previewFires } from '../../schedule/preview.ts';
@@ -90,7 +91,8 @@ async function runWithEmbeddedNode(options: CronOptions, context: CommandContext
   const { terminal, environment } = context;
   // The stored token is in the data directory, which is known only once the settings have been validated.
   const placeholder = generateToken();
-  const configuration = loadConfigurationOrReport(options, environment, terminal, { apiToken: placeholder });
+  const defaults = { apiToken: placeholder, stopTimeout: `${SHORT_STOP_TIMEOUT_MS}ms` };
+  const configuration = loadConfigurationOrReport(options, environment, terminal, defaults);
   if (configuration === null || !checkNode(configuration, context)) return EXIT_CODES.usage;
   const { values } = configuration;
   const tokenFile = values.apiToken === placeholder ? resolve(values.dataDir, TOKEN_FILE_NAME) : null;

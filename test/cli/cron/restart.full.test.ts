@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { test } from 'node:test';
+import { portOf } from '../../harness/ports.ts';
 import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, spawnCli } from '../cli-harness.ts';
 import { isAlive, line, startRunner } from './runner-fixture.ts';
@@ -137,4 +140,18 @@ test('a restart keeps the stored lines of a bad file in a directory, and prunes 
   assert.equal((await client.get({ key: 'cron:bad' }))?.state, 'scheduled');
   runner.kill('SIGTERM');
   await runner.exited;
+});
+
+test('the node of a runner waits at most 35 seconds for a callback', async (t) => {
+  const { runner, client } = await startRunner(t, line('idle', 'true'));
+  const target = createServer();
+  await once(target.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => target.close());
+  const called = once(target, 'connection');
+  await client.create({ schedule: 'now', timeout: '10m', callback: { url: `http://127.0.0.1:${portOf(target)}/` } });
+  const [socket] = await called;
+  t.after(() => socket.destroy());
+  runner.kill('SIGTERM');
+  const [, seconds] = await runner.waitForOutput('err', /"timeout_in_s":(\d+)/);
+  assert.ok(Number(seconds) <= 35, seconds);
 });

@@ -7,7 +7,6 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
 import { diagnoseStorageError } from '../../../src/server/storage-failure.ts';
@@ -304,7 +303,7 @@ describe('node shutdown', () => {
     assert.match(node.err(), /"msg":"stopped"/);
   });
 
-  test('/readyz reports draining during shutdown, and a second signal exits immediately with 0', async (t) => {
+  test('a stopping node says what it waits for, and a second signal exits immediately with 0', async (t) => {
     const directory = createTemporaryDirectory(t);
     const { called, target } = await startHangingTarget(t);
     const { node, url } = await startServer(t, directory);
@@ -312,13 +311,8 @@ describe('node shutdown', () => {
     assert.equal((await runCliInProcess(['task', 'create', ...flags])).code, 0);
     await called;
     node.kill('SIGTERM');
-    await node.waitForOutput('err', /"state":"draining"/);
-    const ready = await fetch(`${url}/readyz`);
-    assert.equal(ready.status, 503);
-    assert.match(await ready.text(), /waiting for any callbacks/);
-    assert.equal((await runCliInProcess(['task', 'create', ...flags])).code, 3);
-    // Signals within one second count as one. A third could kill the exiting process, which no longer handles signals.
-    await sleep(1_100);
+    // Signals within one second count as one, and this line takes two.
+    await node.waitForOutput('err', /"tasks":\["\w+"\],"timeout_in_s":\d+,"msg":"waiting for requests in flight/);
     node.kill('SIGTERM');
     const { code, err } = await node.exited;
     assert.equal(code, 0);

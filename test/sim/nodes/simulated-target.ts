@@ -41,6 +41,8 @@ export class SimulatedTarget {
     let drained: (() => void) | null = null;
     /** Requests that have not been sent yet, each with a function that withholds it. */
     const waiting = new Map<string, () => void>();
+    /** When each open request was sent. */
+    const sentAtMs = new Map<string, number>();
     /** Connection probes in flight, each as the function that reports its result. */
     const probes = new Set<(isReachable: boolean) => void>();
     return {
@@ -53,6 +55,7 @@ export class SimulatedTarget {
         const end = (outcome: CallbackOutcome): void => {
           inFlight -= 1;
           waiting.delete(request.key);
+          sentAtMs.delete(request.key);
           onDone(outcome);
           if (inFlight === 0) drained?.();
         };
@@ -77,6 +80,7 @@ export class SimulatedTarget {
             return;
           }
           const startedAtMs = nowMs();
+          sentAtMs.set(request.key, startedAtMs);
           const { outcome, afterMs, reached } = this.#drawResponse(request.url);
           if (reached !== null) this.#onArrival(of.nodeId, of.incarnation, request, reached.status);
           later(afterMs, () => end(outcome({ startedAtMs, endedAtMs: nowMs() })));
@@ -101,6 +105,11 @@ export class SimulatedTarget {
         later(0, withheld);
       },
       cancel() {},
+      timingOf(key) {
+        const startedAtMs = sentAtMs.get(key);
+        if (startedAtMs === undefined) return null;
+        return { runningMs: Math.max(0, nowMs() - startedAtMs), timeoutMs: TIMEOUT_MS, isExtensible: false };
+      },
       close(graceMs) {
         isClosed = true;
         for (const finish of probes) later(0, () => finish(false));
