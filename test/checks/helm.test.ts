@@ -172,6 +172,12 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     }
   });
 
+  test('only a single pod stays in its Service while it stops', () => {
+    const keepsPod = (mode: string): boolean =>
+      render({ mode }).some(({ spec }) => spec?.publishNotReadyAddresses === true && spec.clusterIP !== 'None');
+    assert.deepEqual([keepsPod('single'), keepsPod('sidecar')], [true, false]);
+  });
+
   test('a pod listens on IPv6 too, unless extraEnv sets its address', () => {
     const listHosts = (values) =>
       findResource(render(values), 'StatefulSet')

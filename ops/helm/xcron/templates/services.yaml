@@ -6,6 +6,10 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels: {{- include "xcron.labels" . | nindent 4 }}
 spec:
+  {{- if eq .Values.mode "single" }}
+  # A single pod keeps serving while it waits for its callbacks. Otherwise its endpoint would not be ready once it terminates.
+  publishNotReadyAddresses: true
+  {{- end }}
   selector: {{- include "xcron.selector" . | nindent 4 }}
   ports:
     - { name: http, port: 8000, targetPort: http }
