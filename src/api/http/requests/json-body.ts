@@ -10,9 +10,9 @@ import { escapeJsonPointer } from './schema-validation.ts';
 export interface JsonBody {
   readonly text: string;
   readonly value: unknown;
-  /** The `/v1` fields that the parser of the createTask API has dropped, such as `callback.method`. */
+  /** The names from `/v1` that the parser of the createTask API has dropped, such as `tags`. */
   readonly ignoredFields?: readonly string[];
-  /** The other fields of `callback` that it has dropped, as the client spelled them. */
+  /** The fields of `callback` that it has dropped, as the client spelled them. */
   readonly unknownCallbackFields?: readonly string[];
 }
 

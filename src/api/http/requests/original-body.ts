@@ -1,21 +1,23 @@
 import { isUtf8 } from 'node:buffer';
 import { isRecord } from '../../../lib/base/is-record.ts';
-import { ok, type Result } from '../../../lib/base/result.ts';
+import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { extractRawJson } from '../../../lib/text/json-span.ts';
 import { findJsonSyntaxError } from '../../../lib/text/json-syntax-error.ts';
 import type { ApiError } from '../responses/api-error.ts';
-import { asksForDryRun } from './ignored-parameters.ts';
+import { asksForDryRun, ignoredError } from './ignored-parameters.ts';
 import { type JsonBody, parseJsonBody } from './json-body.ts';
-import { taskCreateBodySchema } from './task-schema.ts';
+import { ORIGINAL_API_IGNORED_FIELDS, originalApiCreateBodySchema } from './task-schema.ts';
 
 /**
  * Parses bodies of the createTask API as leniently as the original xcron, which was written in Go: field names are
  * case-insensitive, and unknown fields and trailing text are ignored.
  */
 
-/** The known field names of a request and of its `callback`. */
-const FIELD_NAMES = ['type', 'format', 'callback', 'task_id'] as const;
-const CALLBACK_FIELD_NAMES = ['url', 'body'] as const;
+/** The field names of the original API. Their values are kept, whatever they are. */
+const ORIGINAL_NAMES: readonly string[] = ['type', 'format', 'callback', 'task_id', 'url', 'body'];
+/** The known field names of a request and of its `callback`, which include those of `/v1`. */
+const FIELD_NAMES = [...Object.keys(originalApiCreateBodySchema.properties), 'task_id'];
+const CALLBACK_FIELD_NAMES = Object.keys(originalApiCreateBodySchema.properties.callback.properties);
 
 export function parseOriginalApiBody(bytes: Buffer): Result<JsonBody, ApiError> {
   const parsed = parseJsonBody(bytes);
@@ -28,30 +30,28 @@ export function parseOriginalApiBody(bytes: Buffer): Result<JsonBody, ApiError> 
   if (!body.ok) return parsed;
   const { text, value } = body.value;
   if (hasOnlyKnownFields(value, FIELD_NAMES)) return body;
+  // Unknown fields are ignored, but a client that asks for a dry run must not get the change instead.
+  if (asksForDryRun(value)) return refused(ignoredError('dry_run'));
   const normalized = normalizeFields(text, value, [], FIELD_NAMES);
   return ok({ text: normalized, value: JSON.parse(normalized), ...listIgnoredFields(value) });
 }
 
-/** The fields of a task in `/v1` and of its callback. Either level has both, since `method` is often misplaced. */
-const V1_FIELD_NAMES: readonly string[] = [
-  ...Object.keys(taskCreateBodySchema.properties),
-  ...Object.keys(taskCreateBodySchema.properties.callback.properties),
-];
+/** A Go client sends the zero value of each field that it does not use. */
+const isAbsent = (name: string, value: unknown): boolean =>
+  !ORIGINAL_NAMES.includes(name) && (value === null || value === '' || value === 0);
+
+const listGivenNames = (object: unknown): readonly string[] =>
+  Object.entries(isRecord(object) ? object : {}).flatMap(([name, value]) => (isAbsent(name, value) ? [] : name));
 
 function listIgnoredFields(value: unknown): Pick<JsonBody, 'ignoredFields' | 'unknownCallbackFields'> {
   if (!isRecord(value)) return {};
-  const given = value[findKey(value, 'callback') ?? 'callback'];
-  const callback = isRecord(given) ? given : {};
-  const ofCallback = listV1Fields(callback, CALLBACK_FIELD_NAMES).map((name) => `callback.${name}`);
+  const names = listGivenNames(value).map((name) => name.toLowerCase());
+  const callbackNames = listGivenNames(value[findKey(value, 'callback') ?? 'callback']);
   return {
-    ignoredFields: [...listV1Fields(value, FIELD_NAMES), ...ofCallback, ...(asksForDryRun(value) ? ['dry_run'] : [])],
-    unknownCallbackFields: Object.keys(callback).filter((key) => !V1_FIELD_NAMES.includes(key.toLowerCase())),
+    // A field of the callback, such as `method`, is often misplaced.
+    ignoredFields: [...ORIGINAL_API_IGNORED_FIELDS, ...CALLBACK_FIELD_NAMES].filter((name) => names.includes(name)),
+    unknownCallbackFields: callbackNames.filter((name) => !CALLBACK_FIELD_NAMES.includes(name.toLowerCase())),
   };
-}
-
-function listV1Fields(object: object, usedNames: readonly string[]): readonly string[] {
-  const names = new Set(Object.keys(object).map((key) => key.toLowerCase()));
-  return V1_FIELD_NAMES.filter((name) => names.has(name) && !usedNames.includes(name));
 }
 
 /** Prefers the exact name, and otherwise takes the last key that differs from it only in letter case. */
@@ -62,7 +62,10 @@ const findKey = (object: object, name: string): string | undefined =>
 const hasOnlyKnownFields = (value: unknown, names: readonly string[]): boolean =>
   !isRecord(value) ||
   Object.keys(value).every(
-    (key) => names.includes(key) && (key !== 'callback' || hasOnlyKnownFields(value[key], CALLBACK_FIELD_NAMES)),
+    (key) =>
+      names.includes(key) &&
+      !isAbsent(key, value[key]) &&
+      (key !== 'callback' || hasOnlyKnownFields(value[key], CALLBACK_FIELD_NAMES)),
   );
 
 function parseIgnoringTrailingText(bytes: Buffer): Result<JsonBody, ApiError> {
@@ -75,7 +78,7 @@ function normalizeFields(text: string, value: unknown, path: readonly string[], 
   if (!isRecord(value) || hasOnlyKnownFields(value, names)) return extractRawJson(text, path) ?? '';
   const members = names.flatMap((name) => {
     const actualName = findKey(value, name);
-    if (actualName === undefined) return [];
+    if (actualName === undefined || isAbsent(name, value[actualName])) return [];
     const at = [...path, actualName];
     return `${JSON.stringify(name)}:${name === 'callback' ? normalizeFields(text, value[actualName], at, CALLBACK_FIELD_NAMES) : extractRawJson(text, at)}`;
   });

@@ -261,8 +261,8 @@ test('the fast path warns about ignored fields, and accepts a method in lowercas
     t.after(() => unsubscribe('http.server.request.start', onSlowRequest));
     const callback = { url: 'https://example.com/', method: 'get' };
     const post = (path: string, body: object) => sendRaw(port, request(path, Buffer.from(JSON.stringify(body))));
-    const original = await post('/xcron/createTask', { type: '2', format: 1898761600, callback });
-    assert.match(original, /"code":0,.*"warnings":\["callback\.method was ignored/);
+    const original = await post('/xcron/createTask', { type: '2', format: 1898761600, name: 'x', callback });
+    assert.match(original, /"code":0,.*"warnings":\["name was ignored/);
     assert.match(await post('/v1/tasks', { schedule: '@daily', callback }), /"method":"GET"/);
     assert.equal(onSlowRequest.mock.callCount(), 0);
   }));

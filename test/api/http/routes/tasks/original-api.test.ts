@@ -31,42 +31,73 @@ test('createTask treats a whole number in format and a string in type like their
   assert.deepEqual(await create('1', TASK.format), await create(1, TASK.format));
 });
 
-test('createTask lists the /v1 fields that it ignores, and neither uses nor refuses them', async () => {
+test('createTask obeys the fields of /v1, in any letter case, and keeps its body verbatim', async () => {
+  const { inject, node } = createTestServer();
+  const fields = {
+    timezone: 'Asia/Shanghai',
+    timeout: '45s',
+    delivery: 'at_most_once',
+    success_if: { json: { ok: true } },
+  };
+  const request = { url: TASK.callback.url, method: 'PUT', headers: { 'x-team': 'shop' } };
+  await inject('POST', '/v1/tasks', { json: { schedule: '0 8 * * *', ...fields, callback: request } });
+  const { timezone, ...others } = fields;
+  const callback = { url: request.url, Method: 'put', HEADERS: request.headers, body: 'hello' };
+  const json = { type: 1, format: '0 8 * * *', TimeZone: timezone, ...others, Callback: callback };
+  assertEnvelope(await inject('POST', '/xcron/createTask', { json }), 0);
+  const [expected, actual] = node.submitted.map(({ draft }) => draft);
+  assert.deepEqual(actual, { ...expected, callback: { ...expected.callback, body: '"hello"' } });
+});
+
+test('createTask ignores labels, unknown fields and zero values', async () => {
   const { inject, node } = createTestServer();
   const create = async (json: object): Promise<unknown> => {
-    const response = await inject('POST', '/xcron/createTask', { json });
+    const response = await inject('POST', '/xcron/createTask', { json: { ...TASK, ...json } });
     assertEnvelope(response, 0);
     assert.doesNotMatch(response.text, /hunter2/);
     return (jsonBodyOf(response).warnings as string[] | undefined)?.map((warning) => warning.split(' was ignored')[0]);
   };
-  assert.equal(await create(TASK), undefined);
-  assert.equal(await create({ ...TASK, hunter2: 1, callback: { URL: TASK.callback.url } }), undefined);
-  const callback = { ...TASK.callback, Method: 'GET', headers: { authorization: 'Bearer hunter2' } };
-  assert.deepEqual(await create({ type: 1, format: TASK.format, Callback: callback, timeout: '5m', Timeout: 7 }), [
-    'timeout',
-    'callback.method',
-    'callback.headers',
-  ]);
-  assert.deepEqual(await create({ ...TASK, name: 7, method: 'GET' }), ['name', 'method']);
+  assert.equal(await create({}), undefined);
+  assert.equal(await create({ hunter2: 1, dry_run: false, callback: { URL: TASK.callback.url } }), undefined);
+  const unused = { ...TASK.callback, method: '', headers: null, data: null };
+  assert.equal(await create({ timeout: 0, timezone: '', retry: null, name: '', callback: unused }), undefined);
+  const labels = ['key', 'name', 'tags', 'description', 'group', 'priority', 'signature', 'schedule', 'method'];
+  assert.deepEqual(await create(Object.fromEntries(labels.map((name) => [name, 'hunter2']))), labels);
   const [plain, ...others] = node.submitted.map(({ draft }) => draft);
   assert.deepEqual(others, [plain, plain, plain]);
 });
 
-test('createTask warns of type 2 with a recurring schedule, and of unknown callback fields up to a bound', async () => {
+test('createTask refuses a request whose task would do something else, with status 200', async () => {
+  const { inject, node } = createTestServer();
+  for (const [json, message] of [
+    [{ type: 2, format: '30 9 * * *' }, /format repeats/],
+    [{ type: '2', format: '@daily' }, /format repeats/],
+    [{ dry_run: true }, /dry_run/],
+    [{ DryRun: 1 }, /dry_run/],
+    [{ callback: { ...TASK.callback, data: 1 } }, /callback\.data would not be sent/],
+    [{ callback: { ...TASK.callback, body: null, data: 1 } }, /callback\.data would not be sent/],
+    [{ timeout: 45 }, /timeout must be .*duration/],
+    [{ timezone: 'Mars/Olympus', format: '0 8 * * *' }, /Mars/],
+  ]) {
+    const response = await inject('POST', '/xcron/createTask', { json: { ...TASK, ...json } });
+    assert.equal(response.status, 200);
+    assert.match(String(jsonBodyOf(response).message), message);
+  }
+  assert.equal(node.tasks.size, 0);
+});
+
+test('createTask accepts one run in any form, and names a bounded number of ignored fields', async () => {
   const { inject } = createTestServer();
   const create = async (json: object) => {
     const response = await inject('POST', '/xcron/createTask', { json: { ...TASK, ...json } });
     assertEnvelope(response, 0);
     return jsonBodyOf(response).warnings;
   };
-  for (const type of [2, '2']) assert.match(String(await create({ type, format: '30 9 * * *' })), /task repeats/);
   for (const type of [1, 2]) assert.equal(await create({ type, format: 1898761600 }), undefined);
-  assert.match(
-    String(await create({ callback: { ...TASK.callback, data: 1 } })),
-    /^callback\.data was ignored.*callback\.body$/,
-  );
+  assert.equal(await create({ type: 2, format: '2033-01-01T00:00:00Z' }), undefined);
+  assert.equal(await create({ type: 2, format: '30 9 * * *', max_runs: 1 }), undefined);
   const many = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [`${at}\n${'x'.repeat(500)}`, 1]));
-  const warnings = await create({ callback: { ...TASK.callback, ...many } });
+  const warnings = await create({ callback: { ...TASK.callback, body: 1, ...many } });
   assert.equal(warnings.length, 11);
   assert.match(warnings.at(-1), /: 40$/);
   for (const warning of warnings) assert.match(warning, /^.{1,200}$/);
@@ -107,14 +138,14 @@ test('createTask parses any content type as JSON, except in browser requests', a
   assert.equal(node.tasks.size, 2);
 });
 
-test('createTask derives the schedule kind from the format field and ignores the type field', async () => {
+test('createTask derives the schedule kind from the format field', async () => {
   const { inject, node } = createTestServer();
   for (const type of [1, 2]) {
     assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type, format: '1893456000' } }), 0);
-    assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type } }), 0);
+    assertEnvelope(await inject('POST', '/xcron/createTask', { json: { ...TASK, type } }), type === 1 ? 0 : 1020);
   }
   const kinds = [...node.tasks.values()].map((task) => task.definition.schedule.kind);
-  assert.deepEqual(kinds, ['once', 'cron', 'once', 'cron']);
+  assert.deepEqual(kinds, ['once', 'cron', 'once']);
 });
 
 test('the legacy API ignores the letter case of field names, unknown fields, and text after the JSON body', async () => {
