@@ -43,6 +43,7 @@ interface DocumentedRoute {
  * documents it.
  */
 const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
+  'type 2 does not repeat': [/format repeats/, /`2` is refused if that repeats/],
   'a backfill range parses': [/\/(from|to) must be a duration such as 30d/, /a duration before now/],
   'the time of a chain parses': [/\/at must be a duration such as 30d/, /One of `times`, or its date/],
   'a chain has no body of its own': [/\/body cannot be combined with "chain"/, /It cannot be combined with `body`/],
@@ -206,10 +207,12 @@ interface Rejection {
 }
 
 /** Extracts the error from a response, or returns null if the request was accepted. */
-function parseRejection({ status, json }: TestResponse): Rejection | null {
+function parseRejection({ status, json }: TestResponse, described: readonly string[] = []): Rejection | null {
   const { code, errors = [], detail, message } = (json ?? {}) as Problem;
   // The original API reports errors with status 200 and an error number.
-  const original = ERROR_CODES.find((one) => ERROR_CATALOGUE[one].number === code);
+  // Several codes can share a number.
+  const candidates = ERROR_CODES.filter((one) => ERROR_CATALOGUE[one].number === code);
+  const original = candidates.find((one) => described.includes(one)) ?? candidates[0];
   if (original !== undefined)
     return { code: original, status: ERROR_CATALOGUE[original].status, summary: `${original} ${message}` };
   if (status < 400) return null;
@@ -254,7 +257,7 @@ randomizedTest('the server accepts requests that /openapi.json allows and reject
         invalidParameters.length === 0 &&
         // A null body is treated as no body, because some clients send it.
         (body === undefined || (body === null && requestBody?.required === false) || bodyCheck.Check(body));
-      const refusal = parseRejection(await send(server, one, request));
+      const refusal = parseRejection(await send(server, one, request), one['x-error-codes']);
       requestCount += 1;
       const isRule = Object.values(RULES).some(
         ([refused, description]) => refused.test(refusal?.summary ?? '') && description.test(described),
