@@ -31,5 +31,8 @@ type Notification struct {
 	Response Attempt `json:"response"` // It has only the status and the excerpt, and is zero without a response.
 	Text     string  `json:"text"`     // A message that is safe to show in a chat.
 
+	From    time.Time `json:"from"`    // The first due time of "execution.skipped", which has no Execution.
+	Through time.Time `json:"through"` // Its last due time.
+
 	OccurredAt time.Time `json:"occurred_at"` // Retries can reorder notifications.
 }

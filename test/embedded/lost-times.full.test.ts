@@ -257,6 +257,28 @@ test('a task whose schedule ends during downtime alerts', async (t) => {
   assert.deepEqual([listSpans(), listValues('a')], [['12:05-12:30'], UNTIL_1230]);
 });
 
+test('the command of a first step also sends the steps after it', async (t) => {
+  const { put, stopUntil, advance, listValues, followAlert } = await start(t);
+  await put('a');
+  await put('b', after('a'), 'plain');
+  await advance('12:06');
+  await stopUntil(at('12:23'));
+  await advance('12:29');
+  await followAlert();
+  await advance('12:34');
+  assert.deepEqual([listValues('a'), listValues('b').length], [UNTIL_1230, 6]);
+});
+
+test('a second restart does not delay the alert of a daily task until its next run', async (t) => {
+  const { put, stopUntil, advance, listSpans } = await start(t);
+  await put('a', { schedule: '10 12 * * *', misfire: 'skip' }, `\${run.date}`);
+  await stopUntil(at('12:40'));
+  await advance('12:45');
+  await stopUntil(at('12:46'));
+  await advance('15:00');
+  assert.deepEqual(listSpans(), ['12:10-12:10']);
+});
+
 for (const cause of ['no_sender', 'target_down'])
   test(`after ${cause}, the command of a third step names the first one, with --chain`, async (t) => {
     const { put, statuses, stopUntil, advance, listValues, listSpans, followAlert } = await start(t);

@@ -78,11 +78,18 @@ export function isLossOver(task: Task, lost: LostTimes, sources: readonly LossSo
 const wouldAllHelp = ({ definition: { misfire, overlap, startWithinMs } }: TaskSummary): boolean =>
   misfire !== 'all' && startWithinMs === undefined && sendsAllRuns({ misfire: 'all', overlap });
 
+interface MessageContext {
+  readonly isOver: boolean;
+  readonly hasDependents: boolean;
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
+}
+
 export function buildLossMessage(
   task: Task,
   { fromMs, throughMs }: DueSpan,
   sources: readonly [LossSource, ...LossSource[]],
-  { isOver, nowMs, planner }: { readonly isOver: boolean; readonly nowMs: number; readonly planner: SchedulePlanner },
+  { isOver, hasDependents, nowMs, planner }: MessageContext,
 ): Message {
   const [{ task: first, reason }] = sources;
   const lastMs = planner.latestFireMs(task.definition.schedule, fromMs, throughMs);
@@ -91,7 +98,7 @@ export function buildLossMessage(
   const commands = sources.map(({ task: { taskId, definition }, reason, span }) => {
     // An outage also fails some of its runs. A request that must not arrive twice is left to the operator.
     const hasFailedRuns = reason === 'target_down' && definition.delivery === 'at_least_once';
-    const flags = `${taskId === task.taskId ? '' : ' --chain'}${hasFailedRuns ? ' --failed' : ''}`;
+    const flags = `${taskId === task.taskId && !hasDependents ? '' : ' --chain'}${hasFailedRuns ? ' --failed' : ''}`;
     return `"xcron task backfill ${taskId}${flags} --from ${format(span.fromMs)} --to ${format(span.throughMs + 1)}"`;
   });
   const skippers = new Set(isInherited(task.definition.schedule) ? [first] : [first, task]);

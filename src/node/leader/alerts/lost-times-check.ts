@@ -35,15 +35,35 @@ export async function checkLostTimes(taskId: TaskId, options: LostTimesOptions, 
   const isLost = first !== undefined && hasLostValues(task, lost, planner, (ms) => getDueTimeFacts(task, ms, planner));
   const nowMs = clock.nowMs();
   const isOver = !isLost || isLossOver(task, lost, [first, ...others], nowMs);
-  const alertAtMs = lost.toldThroughMs === undefined ? lost.firstAtMs + STALL_ALERT_AFTER_MS : Infinity;
+  // An idle task that is not due within the hour alerts now. A new leader would only check it at its next due time.
+  const latestMs = lost.firstAtMs + STALL_ALERT_AFTER_MS;
+  const isIdle = task.openRuns.length === 0 && (task.nextAtMs ?? 0) > latestMs;
+  const alertAtMs = lost.toldThroughMs !== undefined ? Infinity : isIdle ? nowMs : latestMs;
   if (signal.aborted || (!isOver && nowMs < alertAtMs)) return alertAtMs;
 
   const events = [{ type: 'LostTimesTold', taskId, throughMs: lost.throughMs, isOver }] as const;
   const told = { requires: [{ type: 'task-exists', taskId }], events, by: 'schedule' } as const;
   const hasNews = isLost && lost.toldThroughMs !== lost.throughMs;
-  const message = hasNews && buildLossMessage(task, lost, [first, ...others], { isOver, nowMs, planner });
+  const context = { isOver, nowMs, planner, hasDependents: hasNews && (await hasDependents(task, options, signal)) };
+  const message = hasNews && buildLossMessage(task, lost, [first, ...others], context);
   const { kind } = await proposeAsync(replica, message ? appendNotifications(told, task, message) : told);
   return kind === 'applied' ? Infinity : nowMs + STALL_CHECK_DELAY_MS;
+}
+
+async function hasDependents(
+  { definition }: TaskSummary,
+  { projection }: LostTimesOptions,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { key, namespace } = definition;
+  if (key === undefined || projection.entities.meta().hasLinks !== true) return false;
+  const filter = {
+    ...(namespace && { namespace }),
+    excludesOtherNamespaces: true,
+    upstream: key,
+    excludesFinished: true,
+  };
+  return (await projection.listTaskSummaries(filter, null, 1, signal)).length > 0;
 }
 
 /** Follows the span's skips up the chain, to the first tasks that have lost these times. `seen` holds the keys that were read. */

@@ -141,3 +141,12 @@ test('a date selects the time of that day in the time zone of the first step', a
   await advance('03T20:00');
   assert.equal((await picture('upload', '2027-03-03')).json.time?.at, '2027-03-02T17:00:00.000Z');
 });
+
+test('a last step that someone has skipped gets no advice', async (t) => {
+  const { put, client, advance, picture } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY });
+  await put('upload', { after: ['dump'] });
+  await client().skip({ key: 'upload' });
+  await advance('01T03:00');
+  for (const key of ['dump', 'upload']) assert.equal((await picture(key)).json.advice, null);
+});

@@ -23,13 +23,14 @@ async function startAfterDowntime(t: TestContext, fields: object) {
   };
 }
 
-test('a time that has missed its start_within is only among the failures, and is sent once', async (t) => {
+test('a time that has missed its start_within leaves both lists, and is sent once', async (t) => {
   const fields = { start_within: '2s', delivery: 'at_most_once', retry: undefined };
   const { readMissed, listMissed, backfill, client, url, settle, takeCalls } = await startAfterDowntime(t, fields);
-  assert.deepEqual(await listMissed(), ['02:00-03:59']);
+  assert.deepEqual(await listMissed(), ['02:00-04:00']);
   assert.equal((await Array.fromAsync(client().failures())).length, 1);
   for (const { from, through } of await readMissed()) await backfill(from, through);
-  assert.equal((await send(`${url()}/v1/dead-letters/retry`, { filter: { all: true } })).json.done, 1);
+  await settle();
+  assert.equal((await send(`${url()}/v1/dead-letters/retry`, { filter: { all: true } })).json.done, 0);
   await settle();
   assert.deepEqual(takeCalls().toSorted(), ['sync 01T02:00', 'sync 01T03:00', 'sync 01T04:00']);
   assert.deepEqual(await listMissed(), []);
