@@ -25,10 +25,9 @@ test('U7: a PUT that races with a change of the upstream schedule keeps the new 
   assert.ok(inheritedUpdates > 0 && released > 0);
 });
 
-test('U10 to U14: trials, repairs and repetitions meet due times, outside tasks and retries', async () => {
+test('U10 to U14: trials, repairs and repetitions meet due times and retries', async () => {
   await assertLinksMeet(181102538, [
     'trialReleases',
-    'trialReleasesByOutsideTasks',
     'dueTimesDuringChains',
     'repairReleases',
     'replacedDeadLetters',
@@ -37,6 +36,10 @@ test('U10 to U14: trials, repairs and repetitions meet due times, outside tasks 
     'busyRepetitions',
     'repeatedStoppedTimes',
   ]);
+});
+
+test('U11: a trial meets tasks outside its chain', async () => {
+  await assertLinksMeet(181102512, ['trialReleasesByOutsideTasks']);
 });
 
 test('the checkers of links do not import the rules that they check', () => {
