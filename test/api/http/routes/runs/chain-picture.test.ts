@@ -150,3 +150,13 @@ test('a last step that someone has skipped gets no advice', async (t) => {
   await advance('01T03:00');
   for (const key of ['dump', 'upload']) assert.equal((await picture(key)).json.advice, null);
 });
+
+test('the due time of a missed run with jitter selects that time', async (t) => {
+  const { put, client, advance, stopUntil, settle, picture } = await startChains(t);
+  await put('dump', { schedule: NIGHTLY, jitter: '30m', misfire: 'skip' });
+  await advance('01T03:00');
+  await stopUntil('2027-03-02T12:00:00Z');
+  await settle();
+  const [{ from }] = await Array.fromAsync(client().missed());
+  assert.equal((await picture('dump', from)).json.advice?.request.body.from, from);
+});
