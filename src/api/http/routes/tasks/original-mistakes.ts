@@ -3,6 +3,7 @@ import type { Schedule } from '../../../../schedule/types.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { parseDraftSchedule } from '../../../../tasks/decide/decide.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
+import { originalApiCreateBodySchema } from '../../requests/task-schema.ts';
 import { type ApiError, fieldError } from '../../responses/api-error.ts';
 import type { ApiContext } from '../../route.ts';
 
@@ -14,10 +15,16 @@ const UNIX_TIMESTAMP = /^\d+$/;
 
 const formatCallbackField = (name: string): string => `callback.${toSingleLine(name, FIELD_NAME_CHARS_MAX)}`;
 
+/** A field of the task is often put into the callback. */
+const suggestPlace = (name: string): string =>
+  Object.hasOwn(originalApiCreateBodySchema.properties, name.toLowerCase())
+    ? 'put it beside callback'
+    : 'put the data to send in callback.body';
+
 export function checkOriginalRequest(json: JsonBody, draft: TaskDraft, context: ApiContext): ApiError | null {
   const [unknown] = json.unknownCallbackFields ?? [];
   if (unknown !== undefined && (draft.callback.body ?? 'null') === 'null') {
-    const message = `is missing, and ${formatCallbackField(unknown)} would not be sent: put the data in callback.body`;
+    const message = `is missing, and ${formatCallbackField(unknown)} would not be sent: ${suggestPlace(unknown)}`;
     return fieldError('validation_failed', '/callback/body', message);
   }
   // The original server expected type 1 for a timestamp too, so only type 2 can contradict its schedule.
@@ -41,7 +48,7 @@ export function parseRecurringSchedule(draft: TaskDraft, { node, clock }: ApiCon
 export function describeIgnoredFields({ ignoredFields = [], unknownCallbackFields = [] }: JsonBody): readonly string[] {
   const warnings = ignoredFields.map((name) => `${name} was ignored: createTask does not read it at the top level`);
   for (const name of unknownCallbackFields.slice(0, UNKNOWN_FIELDS_LISTED_MAX))
-    warnings.push(`${formatCallbackField(name)} was ignored: put the data to send in callback.body`);
+    warnings.push(`${formatCallbackField(name)} was ignored: ${suggestPlace(name)}`);
   const unlisted = unknownCallbackFields.length - UNKNOWN_FIELDS_LISTED_MAX;
   return unlisted > 0 ? [...warnings, `further fields of callback that were ignored: ${unlisted}`] : warnings;
 }

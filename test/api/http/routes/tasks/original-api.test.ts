@@ -76,6 +76,7 @@ test('createTask refuses a request whose task would do something else, with stat
     [{ DryRun: 1 }, /dry_run/],
     [{ callback: { ...TASK.callback, data: 1 } }, /callback\.data would not be sent/],
     [{ callback: { ...TASK.callback, body: null, data: 1 } }, /callback\.data would not be sent/],
+    [{ callback: { ...TASK.callback, timeout: '45s' } }, /put it beside callback/],
     [{ timeout: 45 }, /timeout must be .*duration/],
     [{ timezone: 'Mars/Olympus', format: '0 8 * * *' }, /Mars/],
   ]) {
