@@ -208,7 +208,8 @@ async function measureWorkload(
   async function post(route: ApiRoute, body: object): Promise<void> {
     leader ??= leaderOf(cluster);
     const { node } = leader;
-    const context = { node, requestContext: by, defaults: { timezone: 'UTC' }, rules: { validateUrl: () => null } };
+    const rules = { validateUrl: () => null };
+    const context = { node, clock, requestContext: by, defaults: { timezone: 'UTC' }, rules };
     const text = JSON.stringify(body);
     const request = { params: {}, query: {}, headers: {}, json: { value: JSON.parse(text), text } };
     const response = await advanceWhile(Promise.resolve(route.handle(request, context as unknown as ApiContext)));
