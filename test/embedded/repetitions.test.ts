@@ -102,6 +102,17 @@ test('stopping the repetition of the first step takes back those of the later st
   assert.equal((await backfill('dump', REPAIR)).runs, 0);
 });
 
+test('a repetition does not wait for that of an upstream task that was replaced', async (t) => {
+  const { backfill, settle, client, slowDown, put, states } = await startDoneChain(t, '03T12:00');
+  await slowDown('dump');
+  await backfill('dump', REPEAT);
+  await settle();
+  await client().cancel({ key: 'dump' });
+  await put('dump', { schedule: NIGHTLY });
+  await settle();
+  assert.equal((await states('upload')).at(-1), 'cancelled');
+});
+
 describe('the repetition of a chain', () => {
   test('is refused while a step has a request in flight', async (t) => {
     const { putChain, advance, backfill } = await startRepairs(t);

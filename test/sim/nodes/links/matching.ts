@@ -95,7 +95,8 @@ function mayBeSatisfiedBy(link: Link, atMs: number): boolean {
   const peer = run.peers?.get(upstream);
   if (peer !== undefined) return peer.state === 'succeeded';
   const wantedMs = needsSameTime(link) ? throughMs : findNewestOccurrenceMs(link);
-  const isUnused = hasUnusedDueTime(link);
+  // The check may have been decided before the upstream task regained that time.
+  const isUnused = hasUnusedDueTime(link) && (upstream.regainedAtMs ?? 0) < atMs - CONCURRENT_MS;
   return listRuns(upstream).some((one) => {
     if (one.state !== 'succeeded') return false;
     if (one.trigger === 'manual') return isStandInFor(link, one) && one.dueAtMs >= findStandInSinceMs(link, wantedMs);

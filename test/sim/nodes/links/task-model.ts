@@ -91,6 +91,8 @@ export interface ModelTask {
   reopenedAtMs: number;
   /** When it was last updated or resumed. */
   editedAtMs: number;
+  /** When a skipped run last gave the task at its `max_runs` another due time. */
+  regainedAtMs?: number;
   pausedAtMs: number;
   readonly runs: Map<number, ModelRun>;
   /** The occurrences that were skipped, or that passed during a pause. */
@@ -184,6 +186,7 @@ export class TaskModel {
     if (task === undefined) return;
     if ('nextAtMs' in event && event.nextAtMs !== undefined) {
       if (task.nextAtMs === null && event.type !== 'DueTimesSkipped') task.reopenedAtMs = atMs;
+      if (task.nextAtMs === null && event.type === 'DueTimesSkipped') task.regainedAtMs = atMs;
       task.nextAtMs = event.nextAtMs;
     }
     if ('plan' in event && event.plan !== undefined) task.carried = event.plan.carried ?? [];
