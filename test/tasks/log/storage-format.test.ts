@@ -68,7 +68,13 @@ const randomFields = (below: (count: number) => number): TaskChanges =>
 test('the stored form of creations and updates is that of the previous release', () => {
   const below = createSeededRandom(1);
   const hash = createHash('sha256');
-  const context = { logTimeMs: 0, planner: schedulePlanner, by: 'test', limits: { mail: {} } };
+  const context = {
+    logTimeMs: 0,
+    planner: schedulePlanner,
+    by: 'test',
+    limits: { mail: {} },
+    featureLevel: OLDEST_RUNNING_LEVEL,
+  };
   for (let createdCount = 0; createdCount < DRAFT_COUNT; ) {
     const state = new InMemoryEntities();
     const store = (decision: LogDecision, atMs: number) => {
