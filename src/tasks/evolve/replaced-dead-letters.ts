@@ -15,7 +15,7 @@ export function holdDeadLetters(state: EntityStore, task: Task, runs: readonly n
 
 /** Lets go of the dead letters of a backfill run's time when it ends, and of all when no backfill is left. */
 export function releaseDeadLetters(task: Task, ended: Execution): Task {
-  if (task.heldRuns === undefined || ended.trigger !== 'backfill') return task;
+  if (task.heldRuns === undefined) return task;
   const { heldRuns, ...rest } = task;
   const others = heldRuns.filter(([, nominalMs]) => nominalMs !== nominalMsOf(ended));
   return others.length === 0 || task.backfills === undefined ? rest : { ...rest, heldRuns: others };
