@@ -45,7 +45,7 @@ interface DocumentedRoute {
 const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
   'type 2 does not repeat': [/format repeats/, /`2` is refused if that repeats/],
   'a backfill range parses': [/\/(from|to) must be a duration such as 30d/, /a duration before now/],
-  'the time of a chain parses': [/\/at must be a duration such as 30d/, /One of `times`, or its date/],
+  'the time of a chain parses': [/\/at must be a duration such as 30d/, /one of `times`, or its date/],
   'a chain has no body of its own': [/\/body cannot be combined with "chain"/, /It cannot be combined with `body`/],
   'a wait has a maximum': [/\/wait must be a duration of at most 25s/, /at most 25s/],
   'a schedule parses and fires': [
