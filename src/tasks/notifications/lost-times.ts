@@ -3,7 +3,7 @@
  * the task collects them in one span until its alert (`lost-times-alert.ts`).
  */
 
-import type { DueTimesSkipped, LostTimesTold } from '../evolve/event.ts';
+import type { DueTimesSkipped, LostTimesNotified } from '../evolve/event.ts';
 import type { Task, TaskRecord } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
 
@@ -33,8 +33,8 @@ export function extendLostTimes(task: Task, skip: DueTimesSkipped, atMs: number)
 }
 
 /** A span that has grown since the decision stays, and is checked again. */
-export function markLostTimesTold(task: Task, { throughMs, isOver }: LostTimesTold): Task {
+export function markLostTimesNotified(task: Task, { throughMs, isOver }: LostTimesNotified): Task {
   const { lostTimes, ...rest } = task;
   if (isOver) return lostTimes?.throughMs === throughMs ? rest : task;
-  return lostTimes === undefined ? task : { ...task, lostTimes: { ...lostTimes, toldThroughMs: throughMs } };
+  return lostTimes === undefined ? task : { ...task, lostTimes: { ...lostTimes, notifiedThroughMs: throughMs } };
 }

@@ -23,7 +23,7 @@ test('a span that grows while its end is proposed stays', () => {
   const end = (throughMs = 0) =>
     scenario.apply({
       requires: [],
-      events: [{ type: 'LostTimesTold', taskId, throughMs, isOver: true }],
+      events: [{ type: 'LostTimesNotified', taskId, throughMs, isOver: true }],
       by: 'schedule',
     });
   const checked = scenario.task.lostTimes;

@@ -157,7 +157,7 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     status: 409,
     title: 'The chain has unfinished runs',
     meaning:
-      'A step has a run that waits for its upstream tasks, or that belongs to an earlier trial or backfill. A repetition is also refused while a step has a run under way in its range.',
+      'A step has a run that waits for its upstream tasks, or that belongs to an earlier trial or backfill. A repetition is also refused while a step has an unfinished run in its range.',
     remedy: 'Let the chain finish. If it is blocked, repair it, or stop the waiting run.',
   },
   chain_blocked: {

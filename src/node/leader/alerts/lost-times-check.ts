@@ -38,15 +38,15 @@ export async function checkLostTimes(taskId: TaskId, options: LostTimesOptions, 
   // An idle task that is not due within the hour alerts now. A new leader would only check it at its next due time.
   const latestMs = lost.firstAtMs + STALL_ALERT_AFTER_MS;
   const isIdle = task.openRuns.length === 0 && (task.nextAtMs ?? 0) > latestMs;
-  const alertAtMs = lost.toldThroughMs !== undefined ? Infinity : isIdle ? nowMs : latestMs;
+  const alertAtMs = lost.notifiedThroughMs !== undefined ? Infinity : isIdle ? nowMs : latestMs;
   if (signal.aborted || (!isOver && nowMs < alertAtMs)) return alertAtMs;
 
-  const events = [{ type: 'LostTimesTold', taskId, throughMs: lost.throughMs, isOver }] as const;
-  const told = { requires: [{ type: 'task-exists', taskId }], events, by: 'schedule' } as const;
-  const hasNews = isLost && lost.toldThroughMs !== lost.throughMs;
+  const events = [{ type: 'LostTimesNotified', taskId, throughMs: lost.throughMs, isOver }] as const;
+  const notified = { requires: [{ type: 'task-exists', taskId }], events, by: 'schedule' } as const;
+  const hasNews = isLost && lost.notifiedThroughMs !== lost.throughMs;
   const context = { isOver, nowMs, planner, hasDependents: hasNews && (await hasDependents(task, options, signal)) };
   const message = hasNews && buildLossMessage(task, lost, [first, ...others], context);
-  const { kind } = await proposeAsync(replica, message ? appendNotifications(told, task, message) : told);
+  const { kind } = await proposeAsync(replica, message ? appendNotifications(notified, task, message) : notified);
   return kind === 'applied' ? Infinity : nowMs + STALL_CHECK_DELAY_MS;
 }
 

@@ -1,6 +1,6 @@
 import { type EntityStore, requireTask } from '../../entities.ts';
 import { markFailedRunsReported } from '../../notifications/failed-runs.ts';
-import { markLostTimesTold } from '../../notifications/lost-times.ts';
+import { markLostTimesNotified } from '../../notifications/lost-times.ts';
 import { storeSuccessDeadline } from '../../notifications/monitored-tasks.ts';
 import { applyObservedOutages, applyTargetChanges, recordBacklogNotified } from '../../retries/recorded-outages.ts';
 import type { TaskId } from '../../task.ts';
@@ -16,7 +16,7 @@ export const monitoringHandlers = {
     if (isTold === true) markFailureNotified(state, taskId);
   },
   RunStalled: (state, { taskId }) => markFailureNotified(state, taskId),
-  LostTimesTold: (state, event) => state.putTask(markLostTimesTold(requireTask(state, event.taskId), event)),
+  LostTimesNotified: (state, event) => state.putTask(markLostTimesNotified(requireTask(state, event.taskId), event)),
   TargetsChanged: onMeta(applyTargetChanges),
   OutagesObserved: onMeta(applyObservedOutages),
   WaitingTold: onMeta(recordBacklogNotified),
