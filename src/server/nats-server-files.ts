@@ -1,5 +1,4 @@
 import type { X509Certificate } from 'node:crypto';
-import { statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { isValidForHost, parseCertificates } from '../api/http/connections/certificates.ts';
 import { readRegularFile } from './nats-reload.ts';
@@ -45,19 +44,6 @@ export function readNatsServerFiles(config: string, nowMs: number): NatsServerFi
   }
   return { paths, expiresAtMs: expiries.length === 0 ? null : Math.min(...expiries), defects };
 }
-
-/** Returns a value that changes with the content, the owner or the mode of any of the files. */
-export const fingerprintFiles = (paths: readonly string[]): string =>
-  paths
-    .map((path) => {
-      try {
-        const { ino, size, ctimeNs } = statSync(path, { bigint: true });
-        return `${ino}/${size}/${ctimeNs}`;
-      } catch {
-        return 'none';
-      }
-    })
-    .join(' ');
 
 export const stripComments = (text: string): string => text.replace(STRING_OR_COMMENT, '$1');
 

@@ -1,6 +1,7 @@
 import type { Logger } from 'pino';
+import { fingerprintFiles, StableFiles } from '../lib/base/file-changes.ts';
 import type { InitFiles } from './init-files.ts';
-import { fingerprintFiles, type NatsServerFiles, readNatsServerFiles } from './nats-server-files.ts';
+import { type NatsServerFiles, readNatsServerFiles } from './nats-server-files.ts';
 
 /**
  * Makes a nats-server reload its files when they have changed, and knows which ones it uses. A change of the server's
@@ -15,7 +16,7 @@ export class NatsServerReloader {
   #paths: readonly string[];
   /** The fingerprint of the files that the server was last told to read. */
   #offered: string | null;
-  #polled: string | null = null;
+  readonly #stable = new StableFiles();
   #problem: string | null = null;
 
   /** Create it just before the server starts, so that a change in between causes a reload. */
@@ -38,16 +39,11 @@ export class NatsServerReloader {
     return [`nats-server keeps its previous files: ${this.#problem}. Correct them before the next restart`];
   }
 
-  /**
-   * Files are replaced one after the other, so they must be the same at two polls. `reload` resolves to the reason for
-   * a failure, or to null.
-   */
+  /** `reload` resolves to the reason for a failure, or to null. */
   async poll(reload: () => Promise<string | null>): Promise<void> {
     this.#pollInitFiles();
-    const fingerprint = fingerprintFiles(this.#paths);
-    const isStable = fingerprint === this.#polled;
-    this.#polled = fingerprint;
-    if (!isStable || fingerprint === this.#offered) return;
+    const fingerprint = this.#stable.poll(this.#paths);
+    if (fingerprint === null || fingerprint === this.#offered) return;
     const files = readNatsServerFiles(this.#config, Date.now());
     this.#paths = files.paths;
     const texts = this.#initFiles?.readAcceptable();

@@ -1,13 +1,13 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
 import { CERTIFICATE_POLL_INTERVAL_MS } from '../../api/http/limits.ts';
+import { fingerprintFiles, StableFiles } from '../../lib/base/file-changes.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type {
   CallbackCredentials,
   CredentialStore,
 } from '../../node/delivery/http/credentials/callback-credentials.ts';
 import type { SettingValues } from '../config/settings.ts';
-import { fingerprintFiles } from '../nats-server-files.ts';
 import { type CredentialSource, loadCredentials } from './load-credentials.ts';
 
 /** Keeps the last valid version of the callback credentials, also while the node restarts within its process. */
@@ -16,7 +16,7 @@ export class CredentialsWatcher implements CredentialStore {
   readonly #source: CredentialSource;
   /** The files of the latest load, each with its fingerprint from just before it was read. */
   #files = new Map<string, string>();
-  #polled: string | null = null;
+  readonly #stable = new StableFiles();
   #problem: string | null = null;
   #isLoading = false;
 
@@ -58,15 +58,10 @@ export class CredentialsWatcher implements CredentialStore {
     return () => clearInterval(timer);
   }
 
-  /**
-   * Files are replaced one after the other, so they must be the same at two polls. A rejected version is read again at
-   * each poll, because the cause may lie elsewhere: in the time, or in the secrets directory.
-   */
+  /** A rejected version is read again at each poll, because the cause may lie in the time or the secrets directory. */
   async poll(log: Logger): Promise<void> {
     if (this.#isLoading) return;
-    const fingerprint = fingerprintFiles([...this.#files.keys()]);
-    const isStable = fingerprint === this.#polled;
-    this.#polled = fingerprint;
+    const isStable = this.#stable.poll([...this.#files.keys()]) !== null;
     if (!isStable || (this.#problem === null && !this.#hasChanged())) return;
     const loaded = await this.#load();
     if (this.#hasChanged()) return;

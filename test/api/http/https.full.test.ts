@@ -1,17 +1,18 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { connect, type TLSSocket } from 'node:tls';
 import { Agent, fetch } from 'undici';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
-import { readCertificate } from '../../../src/api/http/connections/certificates.ts';
+import { readCertificate, watchCertificate } from '../../../src/api/http/connections/certificates.ts';
 import { systemClock } from '../../../src/lib/base/clock.ts';
 import { until } from '../../harness/wait.ts';
 import { createAuthority, createSelfSigned, type KeyAndCertificate } from '../../node/delivery/http/self-signed.ts';
+import { createSteppedClock } from '../../support/stepped-clock.ts';
 import { createTestServer } from './test-server.ts';
 
 /** HTTPS on the node's own port. */
@@ -110,6 +111,32 @@ test('the HTTPS server rejects TLS 1.1', async (t) => {
   } as const);
   const [error] = await once(socket, 'error');
   assert.match(String(error), /version|protocol/i);
+});
+
+test('a rejected certificate is read again when its mode changes', async (t) => {
+  const { write, files } = await startHttpsServer(t);
+  const read = readCertificate(files);
+  assert.ok(read.ok);
+  const clock = createSteppedClock(Date.now());
+  const events: string[] = [];
+  const watcher = watchCertificate({
+    initial: read.value,
+    advertisedHost: null,
+    // The tests may run as root, who can read any file.
+    checkRenewal: () => (statSync(files.key).mode & 0o400 ? null : 'unreadable'),
+    clock,
+    onRenewed: () => events.push('renewed'),
+    onRejected: () => events.push('rejected'),
+  });
+  watcher.start();
+  const pollThrice = () => [1, 2, 3].map(() => clock.pass(2_000));
+  write(createSelfSigned('localhost'));
+  chmodSync(files.key, 0o000);
+  pollThrice();
+  const changedAt = () => statSync(files.key, { bigint: true }).ctimeNs;
+  for (const before = changedAt(); changedAt() === before; ) chmodSync(files.key, 0o600);
+  pollThrice();
+  assert.deepEqual(events, ['rejected', 'renewed']);
 });
 
 test('a renewed certificate is reloaded without dropping connections, and an invalid one is ignored', async (t) => {

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net';
 import { isIP } from 'node:net';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Clock, Timer } from '../../../lib/base/clock.ts';
+import { fingerprintFiles, StableFiles } from '../../../lib/base/file-changes.ts';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { CERTIFICATE_POLL_INTERVAL_MS, type ConnectionLimits } from '../limits.ts';
 import { apiError } from '../responses/api-error.ts';
@@ -20,7 +21,9 @@ export interface CertificateFiles {
 export interface Certificate {
   readonly files: CertificateFiles;
   /** The fingerprint of the files, taken before they were read. */
-  readonly fingerprint: FilesFingerprint;
+  readonly fingerprint: string;
+  /** False if one of the files is a pipe, which cannot be read again. */
+  readonly isReloadable: boolean;
   readonly context: SecureContextOptions & { readonly cert: Buffer };
   readonly leaf: X509Certificate;
   readonly expiresAtMs: number;
@@ -28,7 +31,7 @@ export interface Certificate {
 
 export function readCertificate(files: CertificateFiles): Result<Certificate, string> {
   const { cert, key } = files;
-  const fingerprint = computeFingerprint(files);
+  const fingerprint = fingerprintFiles([cert, key]);
   let currentFile = cert;
   try {
     const certificate = readFileSync(cert);
@@ -43,7 +46,8 @@ export function readCertificate(files: CertificateFiles): Result<Certificate, st
     const context = { cert: certificate, key: keyText, minVersion: 'TLSv1.2' } as const;
     currentFile = cert;
     createSecureContext(context);
-    return ok({ files, fingerprint, context, leaf, expiresAtMs: leaf.validToDate.getTime() });
+    const isReloadable = statSync(cert).isFile() && statSync(key).isFile();
+    return ok({ files, fingerprint, isReloadable, context, leaf, expiresAtMs: leaf.validToDate.getTime() });
   } catch (error) {
     return refused(`${currentFile}: ${describeReadError(error, currentFile)}`);
   }
@@ -125,27 +129,24 @@ export function watchCertificate({
     const why = read.ok ? checkRenewal?.(read.value.leaf) : null;
     return why == null ? read : refused(why);
   };
-  let current = reloadIfChanged(initial, readRenewal);
-  let { fingerprint } = current;
-  let hasChanged = false;
+  const paths = [files.cert, files.key];
+  // The files can have changed since the process started, if the node restarts within it.
+  const renewed = initial.isReloadable && fingerprintFiles(paths) !== initial.fingerprint ? readRenewal() : null;
+  let current = renewed?.ok === true ? renewed.value : initial;
+  let offered = current.fingerprint;
   let timer: Timer | null = null;
-  const schedulePoll = (): void => {
-    timer = clock.setTimer(CERTIFICATE_POLL_INTERVAL_MS, poll);
-  };
+  const stable = new StableFiles();
 
-  /**
-   * Debounces changes, because the two files are written one after the other: they are reloaded once they are stable
-   * for one interval.
-   */
+  function schedulePoll(): void {
+    if (current.isReloadable) timer = clock.setTimer(CERTIFICATE_POLL_INTERVAL_MS, poll);
+  }
+
   function poll(): void {
-    const state = computeFingerprint(files);
-    if (state === NOT_RELOADABLE) return;
-    if (state !== fingerprint) hasChanged = true;
-    else if (hasChanged) {
-      hasChanged = false;
+    const fingerprint = stable.poll(paths);
+    if (fingerprint !== null && fingerprint !== offered) {
+      offered = fingerprint;
       applyReload(readRenewal());
     }
-    fingerprint = state;
     schedulePoll();
   }
 
@@ -170,33 +171,6 @@ export function watchCertificate({
     start: schedulePoll,
     stop: () => timer?.cancel(),
   };
-}
-
-/** Reloads the certificate if its files have changed. Returns `loaded` if they are unchanged or unusable. */
-function reloadIfChanged(loaded: Certificate, readRenewal: () => Result<Certificate, string>): Certificate {
-  const state = computeFingerprint(loaded.files);
-  const read = state === loaded.fingerprint || state === NOT_RELOADABLE ? null : readRenewal();
-  return read?.ok === true ? read.value : loaded;
-}
-
-type FilesFingerprint = string;
-/** The fingerprint when one of the files is a pipe, which was read at startup and cannot be read again. */
-const NOT_RELOADABLE: FilesFingerprint = 'only once';
-
-/**
- * Returns a value that changes whenever either file does. Symlinks are followed, because many tools renew a certificate
- * by switching a link.
- */
-function computeFingerprint({ cert, key }: CertificateFiles): FilesFingerprint {
-  const states = [cert, key].map((file) => {
-    try {
-      const found = statSync(file, { bigint: true });
-      return found.isFile() ? `${found.ino}/${found.size}/${found.mtimeNs}` : NOT_RELOADABLE;
-    } catch {
-      return 'none';
-    }
-  });
-  return states.includes(NOT_RELOADABLE) ? NOT_RELOADABLE : states.join(' ');
 }
 
 /** Extra socket capacity above the connection limit, for TLS handshakes, which do not count as connections yet. */
