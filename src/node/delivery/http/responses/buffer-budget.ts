@@ -1,5 +1,7 @@
 /** A longer wait counts toward the timeout. Otherwise stalled hosts would hold their slots for one timeout per body. */
 export const PAUSE_MS_MAX = 600_000;
+/** From this wait on, a target that closes its connection may have reached its own write timeout. */
+export const LONG_PAUSE_MS = 1_000;
 
 interface OriginBodies {
   readonly admitted: Set<object>;
