@@ -110,6 +110,8 @@ export interface NodeDeps extends NodeSettings {
    * without HTTP.
    */
   readonly httpUrl: (() => string | null) | null;
+  /** Returns the URL to which targets send their reports, which a node without an advertised URL has too. */
+  readonly reportBaseUrl?: () => string | null;
   readonly events: NodeEvents;
   /** Compacts the log. Called periodically while the node runs. */
   readonly compact: LogCompactor;
