@@ -13,15 +13,12 @@ async function start(t) {
   return { client: node.client, xcron };
 }
 
-test('job cancel cancels only the jobs of its type, and task cancel --name points to it', async (t) => {
+test('job cancel cancels only the jobs of its type', async (t) => {
   const { client, xcron } = await start(t);
   await client.enqueue({ app: 'shop', job: 'mail', key: 'customer-1', cron: DISTANT_CRON });
   for (const job of ['mail', 'mail --group a', 'mail --delay 1h', 'mail --namespace eu', 'mail-digest'])
     assert.match((await xcron(`job enqueue shop:${job}`)).out, /^job \d+ enqueued$/);
-  const byName = await xcron('task cancel --name shop:mail --dry-run');
-  assert.equal(byName.out, '6 tasks would be cancelled');
-  assert.match(byName.err, /use "xcron job cancel shop:mail"/);
-  assert.doesNotMatch((await xcron('task cancel --name shop:mai --dry-run')).err, /job cancel/);
+  assert.equal((await xcron('task cancel --name shop:mail --dry-run')).out, '5 tasks would be cancelled');
   assert.equal(JSON.parse((await xcron('task list --job shop:mail --group a --queued --json')).out).items.length, 1);
   assert.equal((await xcron('task pause --app shop --created-to 1h')).out, '0 tasks paused');
   assert.equal((await xcron('job cancel shop:mail --group a --dry-run')).out, '1 job would be cancelled');

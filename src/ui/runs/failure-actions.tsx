@@ -86,8 +86,10 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
     // Excludes failures that are newer than the ones the user confirmed, including retried runs that fail again.
     const newestMs = Math.max(...causes.items.map(({ last_at }) => Date.parse(last_at)));
     const oldestMs = Math.min(...causes.items.map(({ first_at }) => Date.parse(first_at)));
+    const { name, ...others } = filter;
     const chosen = {
-      ...filter,
+      ...others,
+      name_contains: name,
       ...(causes.next_cursor === null ? { from: new Date(oldestMs).toISOString() } : {}),
       to: new Date(newestMs + 1).toISOString(),
       ...(includesAtMostOnce || action === 'discard' ? {} : { delivery: 'at_least_once' }),

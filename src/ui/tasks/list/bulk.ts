@@ -101,7 +101,7 @@ export function toBulkFilter(chosen: BulkActionScope): Readonly<Record<string, u
   const { name, state, tag, payload } = chosen.matching;
   const { recurring, jobs } = KIND_FILTERS[getListKind(chosen.matching)];
   const wanted = {
-    ...(name === '' ? {} : { name }),
+    ...(name === '' ? {} : { name_contains: name }),
     ...(tag === '' ? {} : { tag }),
     ...(state === '' ? {} : { state }),
     // The node refuses this filter. Without it, the action would apply to more tasks than the list has.

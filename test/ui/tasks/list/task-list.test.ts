@@ -43,7 +43,7 @@ test('a shift-click selects or deselects the whole range of tasks', () => {
 test('a bulk action on all matching tasks sends the list’s filter', () => {
   assert.deepEqual(toBulkFilter({ matching: EMPTY_TASK_FILTER, listPath: 'v1/tasks' }), { recurring: true });
   for (const [filter, expected] of [
-    [{ name: 'a' }, { name: 'a', one_time_jobs: false }],
+    [{ name: 'a' }, { name_contains: 'a', one_time_jobs: false }],
     [{ jobs: 'false' }, { one_time_jobs: false }],
     [{ payload: '4711' }, { payload: '4711' }],
     [{ recurring: 'false' }, { recurring: false }],

@@ -6,7 +6,7 @@ import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
 import { parseWorkerTarget, resolveCallbackUrl } from '../../../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin } from '../../../../tasks/callbacks/target-filter.ts';
 import { DELIVERY_GUARANTEES } from '../../../../tasks/fields/choices.ts';
-import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
+import { matchesNameFilter, type NameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { ERROR_TYPE_CHARS_MAX } from '../../../../tasks/limits.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
@@ -51,13 +51,23 @@ export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER_PAR
 
 export function matchesFailureFilter(
   task: TaskSummary,
-  { task_id, tag, name, target, origin, delivery, app, job }: FailureFilter,
+  {
+    task_id,
+    tag,
+    name,
+    wholeName,
+    target,
+    origin,
+    delivery,
+    app,
+    job,
+  }: Omit<FailureFilter, keyof NameFilter> & NameFilter,
 ): boolean {
   const { taskId, definition } = task;
   return (
     (task_id === undefined || taskId === task_id) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
-    matchesNameFilter(definition, { app, job, name }) &&
+    matchesNameFilter(definition, { app, job, name, wholeName }) &&
     (target === undefined || resolveCallbackUrl(definition).startsWith(target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || destinationOf(definition).target === origin)

@@ -25,6 +25,7 @@ import { toProblemJson } from '../../responses/problem-json.ts';
 import { deadLetterSchema, failureGroupSchema, pageSchema, taskSchema } from '../../responses/schemas.ts';
 import { toExecutionJson, toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import { type ApiContext, type ApiRequest, defineRoute } from '../../route.ts';
+import { ACTION_NAME_PARAMETERS, refusePartialName, toNameFilter } from '../tasks/action-name.ts';
 import {
   buildBulkFields,
   countCommitted,
@@ -205,6 +206,7 @@ const bulkBody = closedObject({
     {
       all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
       ...FAILURE_FILTER_PARAMETERS,
+      ...ACTION_NAME_PARAMETERS,
     },
     NON_EMPTY_FILTER,
   ),
@@ -264,13 +266,15 @@ function createBulkHandler(type: RunCommandType) {
     const { all = false, ...criteria } = filter;
     if (Object.keys(criteria).length === 0 && !all)
       return fieldError('validation_failed', '/filter', 'must select runs, or be {"all": true}');
-    const taskFilter = type === 'DiscardRun' ? narrowToWorker(filter) : filter;
+    const taskFilter = { ...(type === 'DiscardRun' ? narrowToWorker(filter) : filter), ...toNameFilter(filter) };
     const range = parseFailureRange(filter);
     if (!range.ok) return range.error;
     const { fromMs } = range.value;
     let below = cursor === null ? range.value.below : decodeDeadLetterCursor(cursor);
     if (cursor !== null && below === null)
       return apiError('cursor_refused', 'the cursor does not belong to this action');
+    const nameError = cursor === null ? await refusePartialName(context.node, filter, signal) : null;
+    if (nameError !== null) return nameError;
     const isMatch = ({ task, execution }: ExecutionWithTask): boolean =>
       matchesFailureFilter(task, taskFilter) && matchesLastAttempt(filter, execution.attempts.at(-1));
     let scanned = 0;
