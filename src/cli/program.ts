@@ -14,7 +14,7 @@ import { addTargetCommands } from './cluster/target-commands.ts';
 import { addCronCommand } from './cron/cron-command.ts';
 import { addJobCommands } from './jobs/job-commands.ts';
 import { addNotificationCommands } from './notifications.ts';
-import { warnOfRepeatedOptions } from './repeated-options.ts';
+import { refuseRepeatedOptions } from './repeated-options.ts';
 import { addReportCommand } from './report/report-command.ts';
 import { addDoctorCommand, addServeCommand } from './serve/node-commands.ts';
 import { addStoreCommands } from './store/store-commands.ts';
@@ -30,13 +30,11 @@ export async function runCommandLine(args: readonly string[], context: CommandCo
   const program = buildProgram(async (action) => {
     code = await action(context);
   }, context.terminal);
-  const warnings: string[] = [];
-  warnOfRepeatedOptions(program, (warning) => warnings.push(warning));
+  refuseRepeatedOptions(program);
   // The output of these commands is a log, whose loss must not stop them. That of any other is its result.
   program.hook('preAction', (_, command) => {
     const isService = ['serve', 'cron'].includes(command.name());
     if (isService && !command.opts().dryRun && !command.opts().printConfig) context.terminal.dropUnwritableOutput?.();
-    for (const warning of warnings) context.terminal.err(`xcron: warning: ${warning}`);
   });
   try {
     await program.parseAsync([...translateConfFlag(args)], { from: 'user' });

@@ -1,29 +1,36 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Command } from 'commander';
 import { buildProgram } from '../../src/cli/program.ts';
-import { warnOfRepeatedOptions } from '../../src/cli/repeated-options.ts';
+import { refuseRepeatedOptions } from '../../src/cli/repeated-options.ts';
+import { runCliInProcess } from './cli-harness.ts';
 import { startServedNode } from './served-node.ts';
 
-test('a second --schedule counts, with a warning', async (t) => {
-  const { run, readTask } = await startServedNode(t, Date.UTC(2027, 0, 4, 8));
+test('a command with two values for one option sends nothing', async (t) => {
+  const { run, requests } = await startServedNode(t, Date.UTC(2027, 0, 4, 8));
   const schedules = ['--schedule', '0 9 * * *', '--schedule=0 17 * * *'];
-  const { code, err } = await run('task', 'create', '--key', 'a', '--url', 'http://127.0.0.1:9000/', ...schedules);
-  assert.match(
-    err,
-    /^xcron: warning: --schedule is given more than once, and only the last one counts: two schedules need two tasks$/m,
-  );
-  assert.deepEqual([code, (await readTask('a')).schedule], [0, '0 17 * * *']);
+  const created = await run('task', 'create', '--key', 'a', '--url', 'http://127.0.0.1:9000/', ...schedules);
+  assert.match(created.err, /^xcron: --schedule takes one value, .*: two schedules need two tasks$/m);
+  const cancelled = await run('task', 'cancel', '--tag', 'staging', '--tag', 'reports');
+  assert.match(cancelled.err, /^xcron: --tag takes one value, but was given different ones: keep only one$/m);
+  assert.deepEqual([created.code, cancelled.code, requests], [2, 2, []]);
 });
 
-/** Parses a command line without running it, and returns the options that got a warning. */
+test('the checks before a start refuse a repeated option too', async () => {
+  for (const command of ['serve --print-config', 'cron crontab --dry-run']) {
+    const { code, out, err } = await runCliInProcess(`${command} --backup-to a --backup-to b`.split(' '));
+    assert.deepEqual([code, out], [2, '']);
+    assert.match(err, /--backup-to takes one value/);
+  }
+});
+
+/** Parses a command line without running it, and returns the options that were refused. */
 async function listRepeated(line: string): Promise<readonly string[]> {
-  const program: Command = buildProgram(async () => {}, { out() {}, err() {} });
-  const warnings: string[] = [];
-  warnOfRepeatedOptions(program, (warning) => warnings.push(warning));
-  await program.parseAsync(line.split(' '), { from: 'user' });
-  assert.doesNotMatch(warnings.join(), /secret/);
-  return warnings.map((warning) => warning.replace(/ .*/, ''));
+  const errors: string[] = [];
+  const program = buildProgram(async () => {}, { out() {}, err: (text) => errors.push(text) });
+  refuseRepeatedOptions(program);
+  await program.parseAsync(line.split(' '), { from: 'user' }).catch(() => assert.match(errors.join(), /one value/));
+  assert.doesNotMatch(errors.join(), /secret/);
+  return errors.join().match(/--\S+(?= takes one value)/g) ?? [];
 }
 
 test('a relative time is compared as it was written', async (t) => {
@@ -33,10 +40,10 @@ test('a relative time is compared as it was written', async (t) => {
   assert.deepEqual(await listRepeated('task list --created-from 1h --created-from 1h'), []);
 });
 
-test('an option gets one warning if one of its values is lost', async () => {
+test('an option is refused if one of its values is lost', async () => {
   for (const [line, expected] of [
     ['task update 1 --url secret1 --url secret2 --url secret3 --url secret2', ['--url']],
-    ['task update 1 --name a --name b --name a --retry-attempts 1 --retry-attempts 2', ['--name', '--retry-attempts']],
+    ['task update 1 --name a --name b --name a', ['--name']],
     ['task list --tag a --tag b', ['--tag']],
     ['export --format json --format toml', ['--format']],
     ['serve --data-dir a --data-dir b', ['--data-dir']],

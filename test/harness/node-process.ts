@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { nodeFlags } from '../../src/cli/launch/runtime.mjs';
 import { SHORT_STOP_TIMEOUT_MS } from '../../src/node/limits.ts';
+import { getSetting, SETTING_NAMES, toCliFlag } from '../../src/server/config/settings.ts';
 import { ROOT } from '../support/project-files.ts';
 import { trackNodeLog } from './node-logs.ts';
 import { sleep } from './wait.ts';
@@ -38,11 +39,20 @@ export const READY_MS_MAX = 120_000;
 /** Preloaded into the node, so that it exits when this process is gone, even if this process was killed. */
 const FOLLOW_PARENT = join(ROOT, 'src/cli/launch/follow-launcher.cjs');
 
+const SINGLE_VALUE_FLAGS = SETTING_NAMES.filter((name) => getSetting(name).item === undefined).map(toCliFlag);
+
+/** Lets the flags of a test replace those of a harness, because `xcron serve` refuses two values for one flag. */
+function omitOverridden(flags: readonly string[]): readonly string[] {
+  const isOverridden = (at: number): boolean =>
+    SINGLE_VALUE_FLAGS.some((flag) => flag === flags[at] && flags.includes(flag, at + 1));
+  return flags.filter((word, at) => !isOverridden(word.startsWith('--') ? at : at - 1));
+}
+
 /** Runs `xcron serve` with the V8 flags of production. Tests, fault injection and benchmarks all start nodes here. */
 export function spawnNode(flags: readonly string[], options: SpawnOptions): ChildProcess {
   const { program = commandLine(ROOT), wrap = [], environment } = options;
   const node = [process.execPath, ...nodeFlags(['serve']), '--require', FOLLOW_PARENT];
-  const [command = '', ...args] = [...wrap, ...node, program, 'serve', ...flags];
+  const [command = '', ...args] = [...wrap, ...node, program, 'serve', ...omitOverridden(flags)];
   return spawn(command, args, {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     env: {
