@@ -122,7 +122,7 @@ export const setTargetOperation = defineOperation({
       maxLength: 2_048,
       examples: ['https://api.example'],
       description:
-        'the URL of the target, such as https://api.example. For a health check it is a prefix without query, wildcards or credentials, and covers all URLs below it',
+        'the URL of the target, such as https://api.example. With `concurrency`, it must have no path. For a health check it is a prefix without query, wildcards or credentials, and covers all URLs below it',
     }),
     concurrency: Type.Optional(
       Type.Unsafe<number | null>({
@@ -154,17 +154,17 @@ export const setTargetOperation = defineOperation({
     if (parsed === null)
       return adminFailure('validation_failed', 'the URL is malformed: use one such as https://api.example');
     const { origin: target, pathname, search } = parsed;
+    if (concurrency !== undefined && pathname + search !== '/') {
+      const remedy = 'give only that origin, or give the tasks of the path a named limit';
+      return adminFailure('validation_failed', `a concurrency applies to all of ${target}, not to a path: ${remedy}`);
+    }
     const operation = {
       type: 'set-target',
       target,
       ...(concurrency === undefined ? {} : { concurrency: concurrency === null ? null : Number(concurrency) }),
       ...(healthCheck === undefined ? {} : { healthCheck: healthCheck.value }),
     } as const;
-    const outcome = await submitOperation(operation, context);
-    const ignoresPath = concurrency !== undefined && pathname + search !== '/';
-    const subject = healthCheck === undefined ? 'this' : 'the concurrency';
-    const warning = `${subject} applies to all of ${target}, not only to the path that you gave`;
-    return toAdminOutcome(outcome.outcome === 'done' && ignoresPath ? { ...outcome, warning } : outcome);
+    return toAdminOutcome(await submitOperation(operation, context));
   },
 });
 

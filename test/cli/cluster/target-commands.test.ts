@@ -5,16 +5,15 @@ import { serveCluster } from '../../harness/served-cluster.ts';
 import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 test('target set sends --concurrency as a number, or as null for "default"', async (t) => {
-  const warning = 'this applies to all of https://api.example';
-  const node = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify({ changed: true, warning }) }));
-  const url = 'https://api.example/billing';
+  const node = await startFakeNode(t, () => ({ status: 200, body: JSON.stringify({ changed: true }) }));
+  const url = 'https://api.example';
   for (const [given, concurrency] of [
     ['400', 400],
     ['default', null],
     ['many', 'many'],
   ] as const) {
     const result = await runCliInProcess(['target', 'set', url, '--concurrency', given, '--server', node.url]);
-    assert.deepEqual([result.code, result.out, result.err], [0, 'set-target: done', `xcron: ${warning}`]);
+    assert.deepEqual([result.code, result.out, result.err], [0, 'set-target: done', '']);
     const { url: path, body } = node.requests.at(-1) ?? {};
     assert.deepEqual([path, JSON.parse(body ?? '')], ['/v1/cluster/set-target', { url, concurrency }]);
   }

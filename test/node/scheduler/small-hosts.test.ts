@@ -58,7 +58,7 @@ test('lowered slots are listed with the command that overrides them, until it ha
   const node = await startFakeNode(t, () => ({ status: 200, body }));
   const { out, err } = await runCliInProcess(['target', 'list', '--server', node.url]);
   assert.match(out, /^http:\/\/app\.test .* 4 \(lowered\)/m);
-  assert.match(err, /xcron target set URL --concurrency N/);
+  assert.match(err, /xcron target set ORIGIN --concurrency N/);
 
   await cluster.operate({ type: 'set-target', target: HOST, concurrency: 8 });
   assert.deepEqual(await readLowered(), [undefined, undefined]);

@@ -12,7 +12,7 @@ import type { Task, TaskId } from '../../../../../src/tasks/task.ts';
 import { createQueueStats } from '../../../../support/queue-stats-fixture.ts';
 import { InMemoryEntities } from '../../../../tasks/in-memory-entities.ts';
 import { draft, Scenario } from '../../../../tasks/scenario.ts';
-import { createTestServer, type TestServer } from '../../test-server.ts';
+import { assertProblem, createTestServer, type TestServer } from '../../test-server.ts';
 
 const BAD_GATEWAY: AttemptResult = { kind: 'unavailable', reason: '502' };
 let tasks = 0;
@@ -195,12 +195,20 @@ test('/v1/targets/retry with a URL immediately probes that URL’s unreachable o
   assert.deepEqual([await retry('https://api.example/c'), probeDue()], [[origins[0]], [origins[0]]]);
 });
 
-test('a target’s concurrency applies to the entire origin, and a URL with a path causes a warning', async () => {
+test('a target’s concurrency applies to the entire origin, and a URL with a path is refused', async () => {
   const { inject, node } = createTestServer();
   const set = (url: string, concurrency: unknown = 400) => inject('PUT', '/v1/targets', { json: { url, concurrency } });
   assert.deepEqual((await set('https://API.example:443/')).json, { changed: true });
-  const { json } = await set('https://api.example/billing?a=b', null);
-  assert.match(JSON.stringify(json), /this applies to all of https:\/\/api\.example, /);
+  for (const [url, concurrency] of [
+    ['https://api.example/billing', 2],
+    ['https://api.example/billing', null],
+    ['https://api.example?a=b', 2],
+  ] as const) {
+    const refusal = await set(url, concurrency);
+    assertProblem(refusal, 'validation_failed');
+    assert.match(refusal.text, /a concurrency applies to all of https:\/\/api\.example, /);
+  }
+  await set('https://api.example', null);
   const operations = node.view('operations').map(({ operation }) => operation);
   const operation = { type: 'set-target', target: 'https://api.example' };
   assert.deepEqual(operations, [

@@ -41,11 +41,10 @@ test('a target’s concurrency and health check are set and removed independentl
   assertProblem(await set(API, {}), 'validation_failed');
 });
 
-test('set-target with a URL path scopes the health check to that path, and warns only if a concurrency is also set', async () => {
+test('set-target with a URL path scopes the health check to that path, and refuses a concurrency', async () => {
   const { set } = createApi();
   assert.deepEqual((await set(`${API}/billing`, { health_check: UP })).json, { changed: true });
-  const { warning } = jsonBodyOf(await set(`${API}/billing`, { health_check: UP, concurrency: 5 }));
-  assert.match(String(warning), /^the concurrency applies to all of https:\/\/api\.example,/);
+  assertProblem(await set(`${API}/billing`, { health_check: UP, concurrency: 5 }), 'validation_failed');
 });
 
 test('health check prefixes and URLs are normalized', async () => {
