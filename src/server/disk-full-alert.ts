@@ -41,8 +41,7 @@ function describeReply(outcome: CallbackOutcome, url: string): string {
  * no `writes_stopped`.
  */
 export function createDiskFullAlert(values: SettingValues, log: Logger, clock: Clock = systemClock) {
-  const { nodeId: subject, signature, notificationFormat: format } = values;
-  const url = values.onProblemUrl ?? values.onFailureUrl;
+  const { nodeId: subject, signature, notificationFormat: format, onProblemUrl: url } = values;
   const closing = new AbortController();
   /** Each start of the node sets these. `node` is absent until the data directory has been opened. */
   const current: { outbound?: Omit<SenderOptions, 'clock'>; node?: Pick<SchedulerNode, 'health' | 'status'> } = {};

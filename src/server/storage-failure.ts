@@ -88,7 +88,7 @@ const RESTART_FREE_BYTES = 64 * 1_024 * 1_024;
 const RESTART_FREE_FRACTION = 0.1;
 /**
  * How often a node with a full disk checks whether it can start again. If the disk is full at its first start,
- * `xcron serve` waits only with `--on-problem-url` or `--on-failure-url`, and otherwise exits with code 74.
+ * `xcron serve` waits only if it has a URL for problems, and otherwise exits with code 74.
  */
 export const DISK_POLL_INTERVAL_MS = 30_000;
 const NO_FREE_SPACE = { freeBytes: 0, totalBytes: 1 };

@@ -200,7 +200,6 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
       XCRON_BACKUP_S3_ADDRESSING: 'virtual',
       XCRON_BACKUP_KEEP: '48',
       XCRON_MAX_IN_FLIGHT: '512',
-      XCRON_TRACE_CONTEXT: 'continue',
     });
   });
 

@@ -5,7 +5,9 @@ import { startRestartableNode } from './restartable-node.ts';
 const TRACE = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
 
 test('a callback carries the time of the last success, and a traceparent header', async (t) => {
-  const { clock, target, client, put, url } = await startRestartableNode(t, '2027-03-01T12:00:00Z');
+  const { clock, target, client, put, url } = await startRestartableNode(t, '2027-03-01T12:00:00Z', {
+    trace_context: 'always',
+  });
   const calls: (readonly unknown[])[] = [];
   let status = 204;
   target.respond = ({ path, headers }) => {

@@ -14,7 +14,7 @@ import { startCallbackTarget } from './callback-target.ts';
 export async function startRestartableNode(
   t: TestContext,
   startsAt: string,
-  firstSettings: Readonly<Record<string, number>> = {},
+  firstSettings: Readonly<Record<string, number | string>> = {},
 ) {
   const clock = movableClock(startsAt);
   const target = await startCallbackTarget();

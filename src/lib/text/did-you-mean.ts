@@ -36,7 +36,7 @@ const NAME_CHARS_MAX = 64;
  * The edit distance between two strings: the number of insertions, deletions, substitutions and transpositions of
  * adjacent characters.
  */
-function editDistance(from: string, to: string): number {
+export function editDistance(from: string, to: string): number {
   if (from.length > NAME_CHARS_MAX || to.length > NAME_CHARS_MAX) return Number.POSITIVE_INFINITY;
   let beforeLast: readonly number[] = [];
   let last: readonly number[] = Array.from({ length: to.length + 1 }, (_, column) => column);

@@ -8,6 +8,7 @@ import {
   type LoadConfigurationResult,
   NON_SETTING_VARIABLES,
 } from './configuration.ts';
+import { findSecretsProblem } from './secrets-problem.ts';
 import { type SettingName, toCliFlag, toEnvVarName } from './settings.ts';
 
 /**
@@ -40,6 +41,8 @@ export function checkNewNode(
     ...newNodeErrors,
     ...findMisspelledVariables(sources, context.environment).map((typo) => `${typo}; ${newNodeNote}`),
   ];
+  const secretsProblem = findSecretsProblem(values, context.environment);
+  if (secretsProblem !== undefined) problems.push(secretsProblem);
   const variable = toEnvVarName('dataDir');
   if (context.environment[variable] === '' && sources.dataDir !== toCliFlag('dataDir')) {
     problems.push(`${variable} is set but empty, and ${newNodeNote}. Set it to the directory, or unset it`);

@@ -53,6 +53,8 @@ describe('a new node refuses to start if another directory or a cluster was prob
       { environment: { XCRON_DATADIR: '/srv/data' } },
       /^XCRON_DATADIR is not a setting \(did you mean XCRON_DATA_DIR\?\); \/srv\/app\/data contains no node yet/,
     ],
+    ['a missing secrets directory', { flags: { secretsDir: '/srv/app/secrets' } }, /^secrets_dir .* does not exist/],
+    ['a missing signature secret', { flags: { signature: 'billing' } }, /^callbacks cannot be signed.*"billing"/],
     ['a lowercase variable', { environment: { xcron_peers: 'n1,n2' } }, /did you mean XCRON_PEERS\?/],
     [
       'an empty file',

@@ -35,7 +35,7 @@ export function checkCertificate(nodeId: string, host: HostStatus | null, nowMs:
 export function checkFiles(nodeId: string, host: HostStatus | null): CheckOutcome {
   if (host === null) return { state: 'unknown' };
   if (host.refusedFiles === undefined) return { state: 'ok' };
-  return { state: 'failed', text: `Node ${nodeId} refuses its new files: ${host.refusedFiles}` };
+  return { state: 'failed', text: `Node ${nodeId} cannot use its files: ${host.refusedFiles}` };
 }
 
 export function checkCalendar(qualifiedName: string, stored: string, nowMs: number): CheckOutcome {

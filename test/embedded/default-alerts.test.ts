@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { removeOwn } from '../../ops/tools/remove-own.mjs';
+import { movableClock, startNode } from '../../src/embedded/embedded.ts';
+import { until } from '../harness/wait.ts';
+import { startCallbackTarget } from './callback-target.ts';
+
+test('an existing node starts without its secrets, and reports that to on_failure_url until they exist', async (t) => {
+  const root = mkdtempSync(join(tmpdir(), 'xcron-default-alerts-'));
+  const [dataDir, secretsDir] = [join(root, 'data'), join(root, 'secrets')];
+  const clock = movableClock('2027-03-01T12:00:00Z');
+  const target = await startCallbackTarget();
+  const alerts: string[] = [];
+  target.respond = ({ body }) => {
+    alerts.push(JSON.parse(String(body)).text);
+    return 204;
+  };
+  await (await startNode({ clock, dataDir })).stop();
+  const node = await startNode({ clock, dataDir, settings: { secrets_dir: secretsDir, on_failure_url: target.url } });
+  t.after(async () => {
+    await node.stop();
+    await target.close();
+    removeOwn(root);
+  });
+  const untilAlerts = (count: number) =>
+    until(
+      () => clock.advance('30s').then(() => alerts.length === count),
+      () => alerts.join(),
+    );
+  await untilAlerts(1);
+  assert.match(alerts.join(), /secrets_dir .*secrets does not exist/);
+  mkdirSync(secretsDir);
+  writeFileSync(join(secretsDir, 'billing'), 'value');
+  await untilAlerts(2);
+});
