@@ -23,6 +23,7 @@ test('notifications through the command line', async (t) => {
   });
   const base = `http://127.0.0.1:${target.port}`;
   const flags = ['--on-failure-url', `${base}/default/${REFERENCE}`, '--notification-format', 'discord'];
+  flags.push('--on-problem-url', 'off');
   const node = spawnCli(t, ['serve', '--http-port', '0', '--data-dir', 'd', ...flags], {
     directory: createTemporaryDirectory(t),
     environment: { XCRON_SECRET_HOOK: SECRET, XCRON_SECRET_SIGN: `whsec_${Buffer.alloc(32, 1).toString('base64')}` },
@@ -47,6 +48,7 @@ test('notifications through the command line', async (t) => {
     await expectDelivery(['--url', `${base}/a`], '/a', { type: 'test', text: TEXT, occurred_at: 'NOW' });
     await expectDelivery(['--url', `${base}/a`, '--format', 'chat'], '/a', { text: `${TEXT}\nTime: NOW` });
     await expectDelivery([], `/default/${SECRET}`, discord(TEXT));
+    await expectDelivery(['--on', 'target'], `/default/${SECRET}`, discord(TEXT));
     const onSuccess = JSON.stringify({ url: `${base}/done`, format: 'discord', headers: { 'User-Agent': 'shop/1' } });
     await create('a', '--on-success', onSuccess, '--namespace', 'shop');
     const task = ['--task', 'key:a', '--namespace', 'shop'];
@@ -63,7 +65,6 @@ test('notifications through the command line', async (t) => {
     assert.match(unreachable.out, /^not delivered: connect_refused/);
     for (const [args, message] of [
       [['--on', 'problem'], /the node has no --on-problem-url/],
-      [['--on', 'target'], /the node has no --on-target-url/],
       [['--on', 'success'], /only a task has on_success/],
       [['--task', 'key:none'], /no task/],
       [['--task', 'nightly report'], /task/],

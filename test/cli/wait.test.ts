@@ -21,8 +21,10 @@ const notReady = (reason: string): FakeResponse => ({
 });
 
 /** The timeout is so long that only an immediate result ends a test. */
-const wait = (port: number, ...flags: string[]) =>
-  runCliInProcess(['wait', '--config', '/dev/null', '--timeout', '1d', '--http-port', String(port), ...flags]);
+function wait(port: number, ...flags: string[]) {
+  const defaults = Object.entries({ '--config': '/dev/null', '--timeout': '1d', '--http-port': String(port) });
+  return runCliInProcess(['wait', ...defaults.filter(([flag]) => !flags.includes(flag)).flat(), ...flags]);
+}
 
 /** Starts a node with HTTPS, and writes its settings as `xcron cluster init` does. */
 async function startSecureNode(t: TestContext, trusted: 'its issuer' | 'another CA') {

@@ -18,7 +18,7 @@ import { systemClock } from '../../lib/base/clock.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { DAY_MS } from '../../lib/base/time-units.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { createSecretStore, parseSigningKeys } from '../../node/delivery/validate-callback.ts';
+import { createSecretStore } from '../../node/delivery/validate-callback.ts';
 import { CERTIFICATE_WARNING_MS } from '../../node/leader/alerts/problem-checks.ts';
 import { testDestination } from '../../node/recovery/backup-destination.ts';
 import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
@@ -29,6 +29,7 @@ import type { NodeFlags } from '../../server/config/configuration.ts';
 import { extractUrlHost, getCertificateFiles } from '../../server/config/configuration-rules.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
+import { findSecretsProblem } from '../../server/config/secrets-problem.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { CredentialsWatcher } from '../../server/credentials/credentials-watcher.ts';
 import { listSecretFiles } from '../../server/credentials/secret-files.ts';
@@ -214,10 +215,8 @@ async function checkCredentials(
 }
 
 /** Checks the task secrets. Only their names are printed, never their values (invariant I11). */
-function checkSecrets(
-  { secretsDir, signature }: SettingValues,
-  environment: CommandContext['environment'],
-): CheckResult {
+function checkSecrets(values: SettingValues, environment: CommandContext['environment']): CheckResult {
+  const { secretsDir, signature } = values;
   const checkName = 'secrets';
   const directory = secretsDir === null ? null : resolve(secretsDir);
   const where = directory ?? 'the environment';
@@ -226,11 +225,8 @@ function checkSecrets(
   const secrets = createSecretStore({ clock: systemClock, directory, environment, onWarning });
   try {
     const names = directory === null ? [] : listSecretFiles(directory);
-    if (signature !== null) {
-      const found = secrets.read(signature);
-      const keys = found.ok ? parseSigningKeys(signature, found.value) : found;
-      if (!keys.ok) warnings.add(`callbacks cannot be signed, so all of them fail: ${keys.error}`);
-    }
+    const problem = findSecretsProblem(values, environment, onWarning);
+    if (problem !== undefined) warnings.add(problem);
     for (const name of names.sort()) {
       const [file = '', namespace] = name.split('/').reverse();
       const found = secrets.read(file, namespace);

@@ -2,12 +2,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { findClosestName, findPasteArtifact, suggestName } from '../../lib/text/did-you-mean.ts';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import {
-  isTaskSecretVariable,
-  KNOWN_VARIABLES,
-  type LoadConfigurationResult,
-  NON_SETTING_VARIABLES,
-} from './configuration.ts';
+import { KNOWN_VARIABLES, type LoadConfigurationResult, listUnknownVariables } from './configuration.ts';
 import { findSecretsProblem } from './secrets-problem.ts';
 import { type SettingName, toCliFlag, toEnvVarName } from './settings.ts';
 
@@ -88,19 +83,12 @@ function findMisspelledVariables(
   environment: NewNodeCheckContext['environment'],
 ): readonly string[] {
   const missing = IDENTITY_SETTINGS.filter((name) => sources[name] === 'default').map(toEnvVarName);
-  return Object.keys(environment).flatMap((name) => {
+  return listUnknownVariables(environment).flatMap((name) => {
     // For a service named xcron, container platforms set variables such as XCRON_PORT and XCRON_SERVICE_HOST.
-    if (
-      NON_SETTING_VARIABLES.includes(name) ||
-      isTaskSecretVariable(name) ||
-      !/^xcron_/i.test(name) ||
-      /_(?:PORT|SERVICE)(?:_|$)/.test(name) ||
-      environment[name] === ''
-    )
-      return [];
+    if (/_(?:PORT|SERVICE)(?:_|$)/.test(name) || environment[name] === '') return [];
     // The suggestion must be the same as in the warning about unknown variables.
     const suggestion = findClosestName(name, missing) && suggestName(name, KNOWN_VARIABLES);
-    return suggestion === undefined || suggestion === name
+    return suggestion === undefined
       ? []
       : [`${escapeControlCharacters(name)} is not a setting (did you mean ${suggestion}?)`];
   });

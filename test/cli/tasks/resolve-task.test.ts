@@ -9,8 +9,10 @@ async function start(t: TestContext) {
   t.after(() => stop());
   const cli = (...args: string[]) => runCliInProcess([...args, '--server', url]);
   const task = (...args: string[]) => cli('task', ...args);
-  const create = async (...args: string[]): Promise<string> =>
-    JSON.parse((await task('create', '--schedule', NEVER_DUE, '--url', 'xcron://shop/mail', '--json', ...args)).out).id;
+  async function create(...args: string[]): Promise<string> {
+    const schedule = args.includes('--schedule') ? [] : ['--schedule', NEVER_DUE];
+    return JSON.parse((await task('create', ...schedule, '--url', 'xcron://shop/mail', '--json', ...args)).out).id;
+  }
   return { url, cli, task, create };
 }
 
