@@ -46,11 +46,13 @@ export function detectUserColumn({ path, comments, commands }: UserColumnHints):
   const candidates = commands.filter(({ command }) => mayStartWithUser(command));
   const likely = candidates.filter(({ command }) => {
     const [, next = ''] = command.split(/\s+/, 2);
+    // A pipe usually carries the output of `crontab -l`, so a capitalized word such as `Rscript` counts as a program.
+    if (path === '' && /^[A-Z]/.test(command)) return false;
     return COMMAND_START.test(next) || KNOWN_PROGRAM.test(next);
   });
   // A pipe may concatenate crontabs of both kinds.
   if (candidates.length < commands.length)
-    return suspect(path === '' ? likely.filter(({ command }) => findLeadingUser(command) === null) : []);
+    return askAbout(path === '' ? likely.find(({ command }) => findLeadingUser(command) === null) : undefined);
   if (
     comments.some((line) => SYSTEM_PATH_COMMENT.test(line)) ||
     commands.some(({ command }) => findLeadingUser(command) !== null)
@@ -58,14 +60,14 @@ export function detectUserColumn({ path, comments, commands }: UserColumnHints):
     return { kind: 'all' };
   // The spool files of user crontabs have no user column.
   if (/(?:^|\/)crontabs\//.test(path)) return { kind: 'none' };
-  const [first] = likely;
-  // A pipe usually carries the output of `crontab -l`, which has no user column either, so it only gets a warning.
-  if (path !== '' && first !== undefined)
-    return { kind: 'unclear', line: first.line, word: firstWordOf(first.command) };
+  if (likely.length > 0) return askAbout(likely[0]);
   return suspect(candidates.filter(({ command }) => !/^\S+\s+\d/.test(command)));
 }
 
 const firstWordOf = (command: string): string => command.split(/\s/, 1)[0] ?? '';
+
+const askAbout = (entry: UserColumnHints['commands'][number] | undefined): UserColumnDetection =>
+  entry === undefined ? { kind: 'none' } : { kind: 'unclear', line: entry.line, word: firstWordOf(entry.command) };
 
 function suspect(commands: UserColumnHints['commands']): UserColumnDetection {
   const [first] = commands;

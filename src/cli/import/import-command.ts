@@ -13,9 +13,15 @@ import { type OutputOptions, openClient, printSelectedNode, printUsageError } fr
 import { formatSetTag } from '../client/sets.ts';
 import { findOwnUser } from '../own-user.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';
-import type { ImportEntry, ImportFile, LineDiagnostic, RejectedEntry } from './import-entry.ts';
+import {
+  IMPORT_KIND_LABELS,
+  type ImportEntry,
+  type ImportFile,
+  type LineDiagnostic,
+  type RejectedEntry,
+} from './import-entry.ts';
 import { type ImportOutcome, printImportOutcome, toImportOutcomeJson } from './import-outcome.ts';
-import { type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
+import { findEditedLines, type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
 import { buildImportLines, type ImportLine, type ImportTaskSettings, serializeJob } from './import-requests.ts';
 import { type ImportSource, readImportSources } from './import-sources.ts';
 import { findSystemTimeZone } from './system-time-zone.ts';
@@ -59,12 +65,18 @@ export async function importTasks(
   const hasSeveralFiles = files.length > 1;
   const documents: unknown[] = [];
   let exit: ExitCode = EXIT_CODES.done;
-  let progress = createSetProgress();
+  const startSet = (members: readonly ImportSource[]): SetProgress => ({
+    lines: members.flatMap(({ parsed }) => buildImportLines(parsed, { url, set: '' }, '')),
+    taskIds: new Set(),
+    rejectedTexts: [],
+    isComplete: true,
+  });
+  const sharedProgress = options.set === undefined ? null : startSet(sources.value);
   for (const source of sources.value) {
     const { file, label, parsed } = source;
     const set = options.set ?? defaultSetName(file, parsed.kind);
     // Each file is its own set, unless --set names one for all of them.
-    if (options.set === undefined) progress = createSetProgress();
+    const progress = sharedProgress ?? startSet([source]);
     const isLastOfSet = options.set === undefined || source === sources.value.at(-1);
     const outcome = await importSource(source, { ...options, url, set }, { client, terminal, progress, isLastOfSet });
     const outputOptions = { ...options, url, file, set, namespace: client.namespace };
@@ -92,18 +104,12 @@ export async function importTasks(
 
 /** What the files of a set have contained so far. A task is pruned only if none of them contains it. */
 interface SetProgress {
-  readonly keys: Set<string>;
+  /** The lines of all its files, including those that are imported later. */
+  readonly lines: readonly ImportLine[];
   readonly taskIds: Set<string>;
   readonly rejectedTexts: string[];
   isComplete: boolean;
 }
-
-const createSetProgress = (): SetProgress => ({
-  keys: new Set(),
-  taskIds: new Set(),
-  rejectedTexts: [],
-  isComplete: true,
-});
 
 interface SourceContext {
   readonly client: ApiClient;
@@ -130,34 +136,38 @@ async function importSource(
 
   const planResult = isRepeat ? planWithoutExistingTasks(lines) : await planImport(client, lines, { url, set });
   const fullPlan = planResult.ok ? planResult : planWithoutExistingTasks(lines);
+  const lineErrors = new Map<ImportLine, string>();
+  for (const [line, task] of options.prune === true ? [] : findEditedLines(fullPlan, progress.lines, url))
+    lineErrors.set(
+      line,
+      `task ${task.id} runs this command at ${task.job.schedule} for a line that is no longer in the file, so both would run. Replace it with --prune, or use another --set if this is another ${IMPORT_KIND_LABELS[parsed.kind].noun}`,
+    );
   // Existing tasks keep their time zone, so only new lines can need that of the machine.
-  const withoutZone = new Set(fullPlan.missing.filter(lacksTimeZone));
-  const hasZone = (line: ImportLine): boolean => !withoutZone.has(line);
-  const plan = { ...fullPlan, missing: fullPlan.missing.filter(hasZone) };
-  const reason = zone.ok ? '' : `${zone.error}, or add --timezone`;
-  const zoneErrors = [...withoutZone].map(({ line }) => ({ line, reason }));
+  for (const line of fullPlan.missing)
+    if (!zone.ok && lacksTimeZone(line)) lineErrors.set(line, `${zone.error}, or add --timezone`);
+  const isAccepted = (line: ImportLine): boolean => !lineErrors.has(line);
+  const plan = { ...fullPlan, missing: fullPlan.missing.filter(isAccepted) };
+  const localErrors = [...lineErrors].map(([{ line }, reason]) => ({ line, reason }));
   const lookupFailure = planResult.ok ? null : planResult;
   const result =
     options.dryRun === true
-      ? (await import('./dry-run.ts')).dryRunImport(lines.filter(hasZone), plan)
+      ? (await import('./dry-run.ts')).dryRunImport(lines.filter(isAccepted), plan)
       : lookupFailure === null
         ? await createImportedTasks(client, plan.missing, terminal)
         : { ...NOTHING_CREATED, notAttempted: plan.missing.length, stopped: lookupFailure };
-  const refused: readonly RejectedEntry[] = [...parsed.refused, ...zoneErrors, ...result.refused].sort(
+  const refused: readonly RejectedEntry[] = [...parsed.refused, ...localErrors, ...result.refused].sort(
     (one, other) => one.line - other.line,
   );
   progress.isComplete &&= result.stopped === null && result.unknown.length === 0 && text.trim() !== '';
-  for (const { key } of lines) progress.keys.add(key);
   for (const { id } of plan.found.values()) progress.taskIds.add(id);
   // The task of a rejected line is not pruned, and keeps running unchanged.
   const sourceLines = text.split(/\r\n?|\n/);
   const commands = new Map(lines.map(({ line, job }) => [line, job.command]));
   for (const { line, command = commands.get(line) ?? '' } of refused)
     progress.rejectedTexts.push((sourceLines[line - 1] ?? '').replaceAll('\\%', '%'), command);
-  const removed = isLastOfSet
-    ? plan.removed.filter(({ id, key }) => !progress.taskIds.has(id) && !progress.keys.has(key))
-    : [];
-  const canPrune = options.prune === true && progress.isComplete && progress.keys.size > 0;
+  const keys = new Set(progress.lines.map(({ key }) => key));
+  const removed = isLastOfSet ? plan.removed.filter(({ id, key }) => !progress.taskIds.has(id) && !keys.has(key)) : [];
+  const canPrune = options.prune === true && progress.isComplete && keys.size > 0;
   const removedTasks = toRemovedTasks(
     { ...plan, removed },
     set,

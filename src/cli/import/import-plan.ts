@@ -114,6 +114,29 @@ export function toRemovedTasks(
   }));
 }
 
+/**
+ * Finds the new lines that have the command of a removed line, with its task. `setLines` are the lines of all files of
+ * the set.
+ */
+export function findEditedLines(
+  { missing, removed }: ImportPlan,
+  setLines: readonly ImportLine[],
+  url: string,
+): ReadonlyMap<ImportLine, ImportedTask> {
+  const keys = new Set(setLines.map(({ key }) => key));
+  const jobs = new Set(setLines.map(({ job }) => normalizedJobKey(job)));
+  const unlisted = removed.filter(
+    (task) => !keys.has(task.key) && !(task.url === url && jobs.has(normalizedJobKey(task.job))),
+  );
+  const byCommand = new Map(unlisted.map((task) => [commandKey(task.job), task]));
+  return new Map(
+    missing.flatMap((line) => {
+      const task = byCommand.get(commandKey(line.job));
+      return task === undefined ? [] : [[line, task] as const];
+    }),
+  );
+}
+
 const commandKey = ({ command, stdin }: ImportedJob): string => JSON.stringify([command, stdin ?? null]);
 
 const wasPruned = ({ state, tags }: ImportedTask): boolean => state === 'cancelled' && tags.includes(LINE_REMOVED_TAG);

@@ -124,7 +124,7 @@ describe('parseCrontabFile', () => {
     );
   });
   test('a crontab whose comment names its path in /etc/cron.d has a user column', () => {
-    const commandsOf = (text: string) => parseCrontabFile(text).tasks.map(({ command }) => command);
+    const commandsOf = (text: string) => parseCrontabFile(text, { path: 'jobs' }).tasks.map(({ command }) => command);
     const lines = '*/5 * * * * deploy /srv/run\n@daily deploy /srv/clean up';
     const questionIn = (text: string) => parseCrontabFile(text, { path: 'jobs' }).ambiguityError ?? '';
     assert.deepEqual(commandsOf(`# /etc/cron.d/app: crontab fragment for the app\n${lines}`), [
@@ -141,7 +141,7 @@ describe('parseCrontabFile', () => {
 
   test('in a crontab on standard input, the word after the schedule is parsed as a user only if it is a well-known one such as root', () => {
     const commandOf = (text: string) => parseCrontabFile(text).tasks[0]?.command;
-    assert.equal(commandOf('*/5 * * * * deploy /srv/tick'), 'deploy /srv/tick');
+    assert.equal(commandOf('*/5 * * * * deploy site'), 'deploy site');
     assert.equal(commandOf('0 3 * * * root /srv/tick'), '/srv/tick');
   });
 
@@ -166,7 +166,7 @@ describe('parseCrontabFile', () => {
     }
     // A single command without a user decides for the entire file.
     for (const other of ['php /srv/a.php', 'report --all', 'sync', 'poll > /var/log/a', '/srv/b'])
-      assert.equal(parseCrontabFile(`@daily deploy /srv/run\n@daily ${other}`).tasks.length, 2);
+      assert.equal(parseCrontabFile(`@daily deploy /srv/run\n@daily ${other}`, { path: 'jobs' }).tasks.length, 2);
   });
   test('a line in /etc/cron.d that lacks the user column is rejected, so that its command’s first word is not taken as the user', () => {
     for (const command of ['/srv/run >> /var/log/run', 'echo "Hello" >> /var/log/a', 'cd /srv && run']) {

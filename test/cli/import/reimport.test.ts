@@ -138,10 +138,10 @@ const scheduledLines = ({ node }: TestServer): readonly string[] =>
     .map(({ definition: { schedule, callback } }) => `${schedule.format} ${JSON.parse(callback.body ?? '').command}`)
     .sort();
 
-test('reimporting reports tasks whose lines were changed or removed, and --prune cancels them', async (t) => {
+test('reimporting rejects a changed line and reports a removed one, and --prune replaces them', async (t) => {
   const { api, run } = await setUpImport(t);
   await run(BEFORE, '--timezone', 'UTC');
-  const dryRun = await run(AFTER, '--timezone', 'UTC', '--dry-run');
+  const dryRun = await run(AFTER, '--timezone', 'UTC', '--dry-run', '--prune');
   assert.match(
     dryRun.out,
     /^1 +At 10:00 on Monday to Friday \(UTC\) +[\d-]+ 10:00 +\/srv\/bin\/report +0 9 \* \* 1-5$/m,
@@ -149,17 +149,23 @@ test('reimporting reports tasks whose lines were changed or removed, and --prune
   assert.match(dryRun.out, /^2 +At 01:15 every day \(UTC\) +[\d-]+ 01:15 +\/srv\/bin\/clean +unchanged$/m);
   assert.equal(api.node.tasks.size, 3);
   const reported = await run(AFTER, '--timezone', 'UTC');
-  assert.equal(reported.first, '1 created · 1 already created by an earlier import · 0 rejected');
-  assert.deepEqual(reported.err.split('\n').slice(0, 2), [
-    'no longer in the file: 0 9 * * 1-5 /srv/bin/report (line 1 now runs it at 0 10 * * 1-5)',
+  assert.deepEqual(
+    [reported.code, reported.first],
+    [1, '0 created · 1 already created by an earlier import · 1 rejected'],
+  );
+  assert.match(reported.err, /^line 1: rejected: task \d+ runs this command at 0 9 \* \* 1-5 .*--prune, .*--set/);
+  assert.equal((await run(AFTER, '--timezone', 'UTC', '--dry-run')).code, 1);
+  assert.equal((await run(BEFORE, '--timezone', 'UTC', '--url', `${TARGET}/2`)).first, '0 created · 3 rejected');
+  assert.deepEqual(reported.err.split('\n').slice(1, 3), [
+    'no longer in the file: 0 9 * * 1-5 /srv/bin/report',
     'no longer in the file: 0 0 * * * /srv/bin/old',
   ]);
   assert.match(reported.err, /keep running\. --prune cancels them$/);
-  assert.equal(scheduledLines(api).length, 4);
+  assert.equal(scheduledLines(api).length, 3);
   const pruned = await run(AFTER, '--timezone', 'UTC', '--prune');
   assert.equal(
     pruned.first,
-    '0 created · 2 already created by an earlier import · 2 no longer in the file pruned · 0 rejected',
+    '1 created · 1 already created by an earlier import · 2 no longer in the file pruned · 0 rejected',
   );
   assert.deepEqual(scheduledLines(api), ['0 10 * * 1-5 /srv/bin/report', '15 1 * * * /srv/bin/clean']);
   // The import cancelled these tasks, not a user, so they are recreated when their lines return.
@@ -169,6 +175,28 @@ test('reimporting reports tasks whose lines were changed or removed, and --prune
     '0 9 * * 1-5 /srv/bin/report',
     '15 1 * * * /srv/bin/clean',
   ]);
+});
+
+test('a new line may have the command of a line that is still in one of the files of its set', async (t) => {
+  const { run, server } = await setUpImport(t);
+  const first = join(createTemporaryDirectory(t), 'first');
+  const second = `${first}-2`;
+  const flags = ['--timezone', 'UTC', '--set', 'web'];
+  await run('0 1 * * * sync\n', ...flags);
+  writeFileSync(first, '0 2 * * * sync\n');
+  writeFileSync(second, '0 01 * * * sync\n0 3 * * * sync\n');
+  const { code, out } = await runCliInProcess([
+    'task',
+    'import',
+    first,
+    second,
+    '--url',
+    TARGET,
+    '--server',
+    server,
+    ...flags,
+  ]);
+  assert.deepEqual([code, out.match(/^\d+ created/gm)], [0, ['1 created', '1 created']]);
 });
 
 test('a line that appears in two imported crontabs is one task, which --prune cancels only after both files drop the line', async (t) => {

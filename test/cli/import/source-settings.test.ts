@@ -159,8 +159,15 @@ test('template syntax in a manifest is Helm only in the name or the schedule, or
     assert.match(parse(chart).refused[0]?.reason ?? '', /Helm template/, chart);
 });
 
-test('a piped line that may start with a user is imported unchanged, with a warning', () => {
-  for (const command of ['deploy /srv/tick', 'nextcloud occ files:scan', 'app\tphp artisan']) {
+test('a piped crontab with a word before a path or a program needs --users or --no-users', () => {
+  for (const lines of ['deploy /srv/tick', 'app\tphp artisan', 'deploy /srv/tick\n@daily /bin/other']) {
+    const read = parseImportFile(`# jobs\n*/5 * * * * ${lines}\n`, { path: '' });
+    assert.match(read.ok ? '' : read.error, /^line 2: is "\w+" the user .* --users or --no-users$/);
+  }
+});
+
+test('a piped line that starts with two unknown words is imported unchanged, with a warning', () => {
+  for (const command of ['nextcloud occ files:scan', 'settle payments', 'Rscript /srv/a.R']) {
     const text = `# jobs\n*/5 * * * * ${command}\n`;
     const { entries, notes } = parse(text);
     assert.equal(entries[0]?.job.command, command);
