@@ -12,6 +12,7 @@ export function addApplyCommands(program: Command, run: ActionRunner): void {
     .option('--set <NAME>', 'name of the set that the tasks belong to (or "set" in the file)')
     .option('--prune', 'cancel tasks of the set that are no longer in the files')
     .option('--keep-foreign', 'skip tasks whose key is in the files but that belong to another set or to no set')
+    .addOption(new Option('--take-over', 'overwrite such tasks, and move them to this set').conflicts('keepForeign'))
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',

@@ -8,7 +8,7 @@ import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
 import { adaptBodyToFormat, type ExportedTask, type ExportOptions, formatTaskFile, toExportedTask } from './export.ts';
-import { omitOrphanedTasks } from './export-links.ts';
+import { markOrphanedTasks } from './export-links.ts';
 import { SETTING_SECTIONS } from './section-names.ts';
 import { omitNulls } from './sections.ts';
 import type { JsonObject } from './task-files.ts';
@@ -58,10 +58,8 @@ export async function exportInstallation(options: ExportOptions, context: Comman
     cursor = next_cursor ?? undefined;
   } while (cursor !== undefined);
   const sorted = [...tasks].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, task]) => task);
-  const linked = omitOrphanedTasks(sorted);
-  terminal.out(formatTaskFile(linked.tasks, toSections(settings.json), options.format).trimEnd());
-  for (const warning of [...warnings, ...linked.warnings])
-    terminal.err(`xcron: warning: ${escapeControlCharacters(warning)}`);
+  terminal.out(formatTaskFile(markOrphanedTasks(sorted), toSections(settings.json), options.format).trimEnd());
+  for (const warning of warnings) terminal.err(`xcron: warning: ${escapeControlCharacters(warning)}`);
   return EXIT_CODES.done;
 }
 

@@ -31,7 +31,7 @@ export interface ApplyOutcome {
    * end times and does not create them.
    */
   readonly over: readonly TaskFileEntry[];
-  /** The tasks that were not applied, because their instant or their end has passed, or an upstream task's. */
+  /** The tasks that were not applied, because they or an upstream task have no runs left. */
   readonly past: readonly TaskFileEntry[];
   readonly cancelled: readonly RemoteTask[];
   /** Tasks that belong to the sets but are not in the files. They keep running. */
@@ -102,8 +102,6 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
       escapeControlCharacters(`xcron: warning: ${formatNameList(warned.map(({ key }) => key))}: ${message}`),
     );
   for (const dropped of outcome.droppedRuns) printDroppedRuns(terminal, dropped, outcome.namespace, isDryRun);
-  // Without this warning, a task would keep running unnoticed after its entry was removed, or was given another key and
-  // schedule.
   if (unlisted.length > 0)
     terminal.err(
       `xcron: the set also has tasks that are not in the files, and they keep running: ${formatNameList(unlisted.map(displayName))}. --prune cancels them`,
@@ -112,25 +110,24 @@ export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions
     terminal.err(
       `xcron: the set also has these tasks in another namespace or in none, and they keep running: ${formatNameList(elsewhere.map(({ id, key }) => escapeControlCharacters(`${key} (${id})`)))}. If the tasks have moved, "xcron task cancel ID…" cancels the old ones`,
     );
-  for (const [owner = null, taken] of Map.groupBy(changes.filter(isTakenOver), (change) => change.owner)) {
-    const keys = taken.map(({ task }) => escapeControlCharacters(task.key));
+  for (const owner of new Set(changes.filter(isTakenOver).flatMap((change) => change.owner ?? [])))
     terminal.err(
-      owner === null
-        ? `xcron: these tasks belonged to no set, and an application may register them: ${formatNameList(keys)}. --keep-foreign skips such tasks`
-        : `xcron: these tasks belonged to the set "${escapeControlCharacters(owner)}": ${formatNameList(keys)}. --keep-foreign skips such tasks. If the set was renamed, "xcron task cancel --tag ${escapeControlCharacters(formatSetTag(owner))}${formatNamespaceFlag(outcome)}" cancels its remaining tasks`,
+      `xcron: if the set "${escapeControlCharacters(owner)}" was renamed, "xcron task cancel --tag ${escapeControlCharacters(formatSetTag(owner))}${formatNamespaceFlag(outcome)}" cancels its remaining tasks`,
     );
-  }
 }
 
 function explainPast(task: TaskFileEntry): string {
   const endTime = findPastEndTime(task);
-  if (endTime === null && task.after.length > 0)
-    return 'a task that it runs after has ended. Extend that task, or remove this one';
-  return `${endTime ?? 'its instant'} is in the past. Correct or remove it; "if_past: run" runs a past instant now`;
+  if (endTime !== null)
+    return `${endTime} is in the past. Correct or remove it; "if_past: run" runs a past instant now`;
+  if (task.mayLackUpstream) return 'a task that it runs after is missing or has ended';
+  return task.after.length > 0
+    ? 'a task that it runs after has ended. Extend that task, or remove this one'
+    : 'it has no due time left. Correct or remove it';
 }
 
 const RESULT_CHARS = 'cancelled'.length;
-const displayName = ({ id, key }: RemoteTask): string => escapeControlCharacters(key === '' ? `task ${id}` : key);
+const displayName = ({ key }: RemoteTask): string => escapeControlCharacters(key);
 
 function formatChange({ task, result, changed, owner, fields = [], nextRuns }: AppliedChange): readonly string[] {
   const ownerSuffix =

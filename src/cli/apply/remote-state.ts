@@ -7,7 +7,7 @@ import { ACTIVE_TASK_STATES, forEachTask, forEachTaskByKey } from '../client/tas
 import type { ReceivedTask } from '../client/task-responses.ts';
 import { showProgress, type Terminal } from '../terminal.ts';
 import type { Assumptions } from './settings-plan.ts';
-import { findPastEndTime, type TaskFileEntry } from './task-files.ts';
+import type { TaskFileEntry } from './task-files.ts';
 
 type WriteResult = ReceivedItem<'writeTasks'>;
 type WriteError = NonNullable<WriteResult['error']>;
@@ -18,13 +18,14 @@ export interface RemoteTask {
   readonly key: string;
   /** Empty if the task is in no namespace. */
   readonly namespace: string;
-  readonly url: string;
+  readonly request: string;
   readonly isRecurring: boolean;
+  readonly isPaused: boolean;
 }
 
 interface RemoteState {
   readonly ok: true;
-  /** Tasks that belong to the sets but are not in the files. */
+  /** Tasks that belong to the sets but are not in the files. No file can list a task without a key, so it is omitted. */
   readonly unlisted: readonly RemoteTask[];
   /** The current JSON of the tasks that would change, by key. */
   readonly present: ReadonlyMap<string, string>;
@@ -44,7 +45,7 @@ export async function fetchRemoteState(
       const failure = await forEachTask(client, { tag: formatSetTag(set), state }, (task, json) => {
         const key = task.key ?? '';
         if (wanted.has(key)) present.set(key, json());
-        if (!keys.has(key)) unlisted.push(toRemoteTask(task));
+        if (key !== '' && !keys.has(key)) unlisted.push(toRemoteTask(task));
       });
       if (failure !== null) return failure;
     }
@@ -80,12 +81,16 @@ export async function findTasksInOtherNamespaces(
   return { ok: true, tasks };
 }
 
-const toRemoteTask = ({ id, key, namespace, callback, ...rest }: ReceivedTask): RemoteTask => ({
+/** Equal callbacks have equal summaries. */
+const summarizeRequest = ({ callback }: ReceivedTask): string => JSON.stringify([callback?.url, callback?.body]);
+
+const toRemoteTask = ({ id, key, namespace, ...rest }: ReceivedTask): RemoteTask => ({
   id: id ?? '',
   key: key ?? '',
   namespace: namespace ?? '',
-  url: callback?.url ?? '',
+  request: summarizeRequest(rest),
   isRecurring: isRecurring(rest),
+  isPaused: rest.state === 'paused',
 });
 
 /**
@@ -107,6 +112,8 @@ export function findOwningSet(
 export interface RenamedTask {
   readonly from: RemoteTask;
   readonly to: TaskApplyResult;
+  /** Whether only the key differs. */
+  readonly isIdentical: boolean;
 }
 
 /**
@@ -116,31 +123,39 @@ export interface RenamedTask {
 const NEW_TASKS_COMPARED_MAX = 100;
 const RENAME_CANDIDATES_MAX = 100;
 
+const DUE_TIME_FIELDS = ['schedule', 'timezone', 'dst', 'starts_at', 'ends_at', 'except', 'otherwise', 'workdays'];
+
 /**
- * Detects new tasks that are existing tasks under a different key. If such a task were created, either both would run,
- * or the old one would be cancelled along with a run that is being retried. The node does the comparison, in a dry run
- * under the old key. If other fields differ too, the task is not renamed, and `--prune` replaces it.
+ * Detects new tasks that have the callback and the due times of an unlisted task. The node does the comparison, in a
+ * dry run under the old key. With assumptions, it also compares the next runs, which a paused task lacks.
  */
 export async function detectRenamedTasks(
   client: ApiClient,
   created: readonly TaskApplyResult[],
   unlisted: readonly RemoteTask[],
   terminal: Terminal,
+  assume: Assumptions = { calendars: [], limits: [] },
 ): Promise<{ readonly ok: true; readonly renamed: readonly RenamedTask[] } | ApiFailure> {
   const renamed: RenamedTask[] = [];
-  const unmatched = new Set(unlisted.filter(({ key }) => key !== ''));
-  for (const to of created.slice(0, NEW_TASKS_COMPARED_MAX)) {
-    const { url, withKey } = to.task;
-    const candidates = [...unmatched].filter((one) => one.url === url).slice(0, RENAME_CANDIDATES_MAX);
-    if (candidates.length === 0) continue;
-    const probes = candidates.map(({ key }) => ({ ...to.task, key, json: withKey(key) }));
-    const dryRunResult = await sendTaskBatches(client, probes, { dryRun: true, terminal });
+  const byRequest = Map.groupBy(unlisted, ({ request }) => request);
+  const findCandidates = ({ task }: TaskApplyResult): RemoteTask[] =>
+    byRequest.get(summarizeRequest(JSON.parse(task.json))) ?? [];
+  for (const to of created.filter((one) => findCandidates(one).length > 0).slice(0, NEW_TASKS_COMPARED_MAX)) {
+    const candidates = findCandidates(to);
+    const probes = candidates
+      .slice(0, RENAME_CANDIDATES_MAX)
+      .map(({ key }) => ({ ...to.task, key, json: to.task.withKey(key) }));
+    const dryRunResult = await sendTaskBatches(client, probes, { dryRun: true, terminal, assume });
     if (!dryRunResult.ok) return dryRunResult;
-    const matchingKey = dryRunResult.changes.find(({ result }) => result === 'unchanged')?.task.key;
-    const from = candidates.find(({ key }) => key === matchingKey);
+    const same = dryRunResult.changes.filter(({ task, changed, nextRuns }) => {
+      const hasSameRuns = nextRuns === undefined && candidates.some((one) => one.key === task.key && !one.isPaused);
+      return !changed.some((field) => field === 'callback' || (!hasSameRuns && DUE_TIME_FIELDS.includes(field)));
+    });
+    const match = same.find(({ result }) => result === 'unchanged') ?? same[0];
+    const from = candidates.find(({ key }) => key === match?.task.key);
     if (from === undefined) continue;
-    unmatched.delete(from);
-    renamed.push({ from, to });
+    candidates.splice(candidates.indexOf(from), 1);
+    renamed.push({ from, to, isIdentical: match?.result === 'unchanged' });
   }
   return { ok: true, renamed };
 }
@@ -166,8 +181,8 @@ interface BulkSendResult {
   readonly refusals: readonly string[];
   /** The tasks that the quota refused, and those that need them as upstream tasks. Each has one line in `refusals`. */
   readonly overQuota: readonly TaskFileEntry[];
-  /** The tasks that the node rejected only because their instant or their end has passed, or an upstream task's. */
-  readonly past: readonly TaskFileEntry[];
+  /** The tasks that the node rejected only because they or an upstream task have no runs left, with their errors. */
+  readonly past: ReadonlyMap<TaskFileEntry, readonly string[]>;
 }
 
 interface BulkSendOptions {
@@ -194,14 +209,14 @@ export async function sendTaskBatches(
   const changes: TaskApplyResult[] = [];
   const refusals: string[] = [];
   const overQuota: TaskFileEntry[] = [];
-  const past: TaskFileEntry[] = [];
+  const past = new Map<TaskFileEntry, readonly string[]>();
   /** The keys that the earlier requests of a dry run would have written. */
   const unwrittenKeys = new Set<string>();
   /** The keys of the tasks that have no runs left, so that no task can be linked to them. */
   const endedKeys = new Set<string>();
   const label = dryRun ? 'tasks compared' : 'tasks applied';
   const stopProgress = showProgress(terminal, () => ({
-    done: changes.length + refusals.length + past.length,
+    done: changes.length + refusals.length + past.size,
     total: tasks.length,
     label,
   }));
@@ -229,7 +244,7 @@ export async function sendTaskBatches(
         if (isPast || item.over === true) endedKeys.add(task.key);
         else if (dryRun && item.result !== 'unchanged') unwrittenKeys.add(task.key);
         if (item.result !== 'refused') changes.push(toApplyResult(task, item));
-        else if (isPast) past.push(task);
+        else if (isPast) past.set(task, formatTaskErrors(task, error));
         else refusals.push(...formatTaskErrors(task, error));
       }
     }
@@ -259,8 +274,8 @@ function isPastError(task: TaskFileEntry, error: WriteError, endedKeys: Readonly
   const { code, reason, errors } = error;
   const hasEnded = reason === 'schedule_ended';
   if (code === 'schedule_refused' && errors?.[0]?.path === '/after')
-    return hasEnded || task.after.some((key) => endedKeys.has(key));
-  return code === 'instant_past' || (hasEnded && findPastEndTime(task) !== null);
+    return hasEnded || task.mayLackUpstream || task.after.some((key) => endedKeys.has(key));
+  return code === 'instant_past' || hasEnded;
 }
 
 function* splitIntoBatches(tasks: readonly TaskFileEntry[]): Generator<readonly TaskFileEntry[]> {

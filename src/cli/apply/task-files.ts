@@ -27,10 +27,10 @@ export interface TaskFileEntry {
   readonly json: string;
   /** Returns the same request body with a different key. */
   readonly withKey: (key: string) => string;
-  /** The callback URL, or an empty string if there is none. */
-  readonly url: string;
   /** The keys of its upstream tasks. The node reports an invalid value. */
   readonly after: readonly string[];
+  /** Set by `if_upstream_missing: skip`, which only task files have. */
+  readonly mayLackUpstream: boolean;
   /** Returns the location of the task, such as `tasks.yaml:12`, or of the field that a JSON Pointer identifies. */
   readonly locate: (pointer?: string) => string;
 }
@@ -121,7 +121,9 @@ function prepareTask(
     return refused(`${locate()}: a task must be an object with fields such as "key", "schedule" and "callback"`);
   const manifest = describeKubernetesManifest(value);
   if (manifest !== null) return refused(`${locate()}: ${manifest}`);
-  const { namespace = null, ...fields } = mergeDefaults(defaults, value);
+  const { namespace = null, if_upstream_missing: ifMissing = null, ...fields } = mergeDefaults(defaults, value);
+  if (ifMissing !== null && ifMissing !== 'skip')
+    return refused(`${locate('/if_upstream_missing')}: "if_upstream_missing" can only be "skip"`);
   if (namespace !== null && (typeof namespace !== 'string' || !isNamespace(namespace)))
     return refused(`${locate('/namespace')}: "namespace" ${NAMESPACE_FORMAT_MESSAGE}`);
   const { key } = fields;
@@ -141,10 +143,8 @@ function prepareTask(
   const tagged =
     set !== null && Array.isArray(tags) ? { ...fields, tags: [...new Set([...tags, formatSetTag(set)])] } : fields;
   const withKey = (other: string) => serializeTask({ ...tagged, key: other }, body);
-  const { callback } = fields;
-  const url = isRecord(callback) && typeof callback.url === 'string' ? callback.url : '';
   const after = Array.isArray(fields.after) ? fields.after.filter((one) => typeof one === 'string') : [];
-  return ok({ key, namespace, json: withKey(key), withKey, url, after, locate });
+  return ok({ key, namespace, json: withKey(key), withKey, after, mayLackUpstream: ifMissing === 'skip', locate });
 }
 
 /**

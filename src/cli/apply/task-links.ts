@@ -6,7 +6,6 @@ import type { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { forEachConcurrently } from '../client/in-parallel.ts';
 import { forEachDependentTask } from '../client/task-requests.ts';
 import { formatNameList } from '../terminal.ts';
-import type { ApplyOutcome } from './outcome.ts';
 import type { RemoteTask } from './remote-state.ts';
 import type { TaskFileEntry } from './task-files.ts';
 
@@ -37,18 +36,18 @@ export function orderTasks(
 }
 
 /**
- * Warns of the tasks that will still name a key that `--prune` cancels or renames. `written` has the tasks whose `after`
- * comes from the files. The node's own warnings would need the cancellation, so a dry run could not show them.
+ * Refuses to cancel or rename a task whose key other tasks would still name. `written` has the tasks whose `after` comes
+ * from the files.
  */
 export async function findStrandedTasks(
   client: ApiClient,
   removed: readonly RemoteTask[],
   written: readonly TaskFileEntry[],
-): Promise<{ readonly ok: true; readonly warnings: ApplyOutcome['warnings'] } | ApiFailure> {
+): Promise<{ readonly ok: true; readonly refusals: readonly string[] } | ApiFailure> {
   const removedIds = new Set(removed.map(({ id }) => id));
   const writtenKeys = new Set(written.map(({ key }) => key));
   const links = written.flatMap(({ key, after }) => after.map((upstream) => ({ upstream, name: key })));
-  const keys = removed.filter(({ key, isRecurring }) => key !== '' && isRecurring).map(({ key }) => key);
+  const keys = removed.filter(({ isRecurring }) => isRecurring).map(({ key }) => key);
   const failure = await forEachConcurrently(keys, (upstream) =>
     forEachDependentTask(client, upstream, ({ id = '', key }) => {
       if (!removedIds.has(id) && !writtenKeys.has(key ?? '')) links.push({ upstream, name: key ?? id });
@@ -56,10 +55,12 @@ export async function findStrandedTasks(
   );
   if (failure !== null) return failure;
   const byUpstream = Map.groupBy(links, ({ upstream }) => upstream);
-  const warnings = keys.flatMap((key) => {
+  const refusals = keys.flatMap((key) => {
     const names = byUpstream.get(key)?.map(({ name }) => name);
-    const message = '--prune removes this key, so the tasks that run after it will fail';
-    return names === undefined ? [] : [{ key, message: `${message}: ${formatNameList(names)}` }];
+    if (names === undefined) return [];
+    return escapeControlCharacters(
+      `--prune would remove the key "${key}", so the tasks that run after it would fail: ${formatNameList(names)}. Change their "after", or keep the key in the files`,
+    );
   });
-  return { ok: true, warnings };
+  return { ok: true, refusals };
 }

@@ -61,7 +61,7 @@ test('apply reports changed fields, and cancels tasks missing from the file only
   assert.deepEqual(states(), ['nightly scheduled', 'often cancelled']);
 });
 
-test('apply treats a changed key as a rename with --prune, and as a new task without it', async (t) => {
+test('apply treats a changed key as a rename with --prune', async (t) => {
   const { run, file, states, api } = await setUpApply(t);
   await run(['apply', file]);
   const ids = [...api.node.tasks.keys()];
@@ -80,9 +80,43 @@ test('apply treats a changed key as a rename with --prune, and as a new task wit
   }
   assert.deepEqual(states(), ['each-night scheduled', 'very-often scheduled']);
   assert.deepEqual([...api.node.tasks.keys()], ids);
-  const other = await run(['apply', file], text.replace('key: very-often', 'key: hourly'));
-  assert.match(other.out, /^created {4}hourly$/m);
-  assert.match(other.err, /keep running: very-often/);
+});
+
+test('without --prune, apply refuses a new task with the callback and the due times of an unlisted one', async (t) => {
+  const { run, file, states } = await setUpApply(t);
+  await run(['apply', file]);
+  const renamed = FILE.replace('key: nightly', 'key: each night');
+  const edit = (fields: string) => renamed.replace('schedule: 0 3 * * *', fields.replaceAll('\n', '\n    '));
+  const duplicates = [renamed, edit('schedule: 0 3 * * *\nname: Report\ntimeout: 5m')];
+  const others = [
+    edit('schedule: 0 4 * * *'),
+    edit('schedule: 0 3 * * *\ntimezone: Asia/Tokyo'),
+    edit('schedule: 0 3 * * *\ncallback: {body: {shop: 2}}'),
+    edit('schedule: 0 3 * * *\ncallback: {headers: {x-shop: "2"}}'),
+    `${FILE}  - {key: twin, schedule: 0 3 * * *}`,
+  ];
+  for (const action of ['pause', 'resume']) {
+    assert.equal((await run(['task', action, 'key:nightly'])).code, 0);
+    for (const text of duplicates) assert.equal((await run(['apply', file], text)).code, 1, text);
+    for (const text of others) assert.match((await run(['apply', file, '--dry-run'], text)).out, /^1 created/m, text);
+  }
+  assert.equal((await run(['apply', file], edit('schedule: 0 3 * * 0-6'))).code, 1);
+  assert.deepEqual(states(), ['nightly scheduled', 'often scheduled']);
+  const { err } = await run(['apply', file], renamed);
+  const [, id = ''] = /yaml:5: the task "nightly" .* run "xcron task update (\d+) --key 'each night'"/.exec(err) ?? [];
+  await run(['task', 'update', id, '--key', 'each night']);
+  assert.match((await run(['apply', file], renamed)).out, /^0 created · 0 changed · 2 unchanged/);
+});
+
+test('apply finds a renamed task behind many new ones', async (t) => {
+  const { run, file } = await setUpApply(t);
+  const task = (key: string, body: number) => ({
+    ...{ key, schedule: '@every 1h' },
+    callback: { url: 'http://127.0.0.1:9000/', body: { body } },
+  });
+  await run(['apply', file, '--set', 's'], JSON.stringify([task('old', 150)]));
+  const tasks = Array.from({ length: 151 }, (_, at) => task(`new-${at}`, at));
+  assert.match((await run(['apply', file, '--set', 's'], JSON.stringify(tasks))).err, /"old" .* --key new-150"/);
 });
 
 test('apply changes nothing if one task is invalid, and reports its line', async (t) => {
@@ -94,13 +128,14 @@ test('apply changes nothing if one task is invalid, and reports its line', async
   assert.deepEqual(states(), []);
 });
 
-test('after a task set is renamed, apply lists the tasks that it moved and prints a command to cancel those left in the old set', async (t) => {
+test('after a task set is renamed, apply needs --take-over, and prints a command to cancel the tasks left in the old set', async (t) => {
   const { run, file, states } = await setUpApply(t);
   await run(['apply', file]);
   const renamed = FILE.slice(0, FILE.indexOf('  - key: often')).replace('set: billing', 'set: money');
-  const { code, err } = await run(['apply', file, '--prune'], renamed);
+  assert.equal((await run(['apply', file, '--prune'], renamed)).code, 1);
+  const { code, err } = await run(['apply', file, '--prune', '--take-over'], renamed);
   assert.equal(code, 0);
-  assert.match(err, /belonged to the set "billing": nightly\..*xcron task cancel --tag set:billing/);
+  assert.match(err, /the set "billing" was renamed, "xcron task cancel --tag set:billing/);
   assert.deepEqual(states(), ['nightly scheduled', 'often scheduled']);
   assert.equal((await run(['apply', file, '--prune'], renamed)).err, '');
 });
@@ -115,7 +150,7 @@ tasks:
     callback: {url: "http://127.0.0.1:9000/mail"}
 `;
 
-test('apply reports tasks that belonged to another task set or to none, and --keep-foreign skips them unchanged', async (t) => {
+test('apply refuses the key of another set or of none, unless --keep-foreign skips it or --take-over overwrites it', async (t) => {
   const { run, file, api } = await setUpApply(t);
   const [first = ''] = MAIL.split('  - key: often');
   await run(['apply', file], first);
@@ -123,18 +158,49 @@ test('apply reports tasks that belonged to another task set or to none, and --ke
     json: { schedule: '@daily', callback: { url: 'http://127.0.0.1:9000/' } },
   });
   const before = [...api.node.tasks.values()];
+  for (const flags of [[], ['--dry-run'], ['--prune']]) {
+    const { code, err } = await run(['apply', file, ...flags]);
+    assert.equal(code, 1);
+    assert.match(err, /yaml:5: the key "nightly" belongs to a task of the set "mail": .*--take-over$/m);
+    assert.match(err, /yaml:7: the key "often" belongs to a task of no set: /);
+  }
+  assert.equal((await run(['apply', file, '--keep-foreign', '--take-over'])).code, 2);
   const kept = await run(['apply', file, '--keep-foreign']);
   assert.equal(
     kept.out,
     'kept       nightly  (from the set "mail")\nkept       often  (from no set)\n0 created · 0 changed · 0 unchanged · 0 cancelled · 2 skipped (other owner)',
   );
   assert.deepEqual([...api.node.tasks.values()], before);
-  const taken = await run(['apply', file]);
+  const taken = await run(['apply', file, '--take-over']);
   assert.match(taken.out, /^changed {4}nightly {2}.*tags.* {2}\(from the set "mail"\)$/m);
   assert.match(taken.out, / · 2 taken over$/);
-  assert.match(taken.err, /belonged to the set "mail": nightly\. --keep-foreign skips/);
-  assert.match(taken.err, /belonged to no set, .*: often\. --keep-foreign skips/);
   assert.equal((await run(['apply', file, '--keep-foreign'])).out, '0 created · 0 changed · 2 unchanged · 0 cancelled');
+});
+
+test('a file without a set updates only tasks without one, and a set adopts those that match it', async (t) => {
+  const { run, file } = await setUpApply(t);
+  const withoutSet = FILE.replace('set: billing\n', '');
+  await run(['apply', file], withoutSet.replace('0 3', '0 4'));
+  assert.match((await run(['apply', file], withoutSet)).out, /^0 created · 1 changed/m);
+  assert.match((await run(['apply', file])).out, /2 taken over$/);
+  assert.match((await run(['apply', file], withoutSet)).err, /belongs to a task of the set "billing"/);
+});
+
+test('apply refuses to leave a task running whose entry has no due time left', async (t) => {
+  const { run, file } = await setUpApply(t);
+  await run(['apply', file]);
+  for (const schedule of ['2026-12-31T00:00:00Z', '0 3 * * *\n    ends_at: 2020-01-01T00:00:00Z']) {
+    const { code, err } = await run(['apply', file], FILE.replace('0 3 * * *', schedule));
+    assert.equal(code, 1, err);
+  }
+});
+
+test('apply --prune keeps a task without a key, which no export can list', async (t) => {
+  const { run, file } = await setUpApply(t);
+  await run(['apply', file]);
+  await run(['task', 'create', '--schedule', '@daily', '--url', 'http://127.0.0.1:9000/', '--tag', 'set:billing']);
+  const { out } = await run(['export', '--set', 'billing']);
+  assert.match((await run(['apply', file, '--prune'], out)).out, /2 unchanged · 0 cancelled$/);
 });
 
 test('apply --dry-run shows old and new values, truncates long bodies and redacts headers', async (t) => {

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { createTemporaryDirectory } from '../cli-harness.ts';
+import { ROOT_TOKEN, startTenantNode } from '../../support/tenant-node.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 import { startServedNode } from '../served-node.ts';
 
 /** Every task has its own URL, so that none is taken for a renamed one. */
@@ -164,18 +165,20 @@ test('a dry run shows an omitted schedule as inherited', async (t) => {
   assert.match((await apply([DUMP, UPLOAD], '--dry-run')).out, /schedule +@daily +→ +@after/);
 });
 
-test('apply --prune warns of the dependent tasks that remain, also in a dry run', async (t) => {
+test('apply --prune refuses to remove a key that remaining tasks run after', async (t) => {
   const { apply, run } = await startNode(t);
   const relinked = task('relinked', { schedule: '@daily' });
   await apply([DUMP, UPLOAD, task('pruned', { after: ['dump'] }), { ...relinked, after: ['dump'] }]);
   await run('task', 'create', '--key', 'foreign', '--after', 'dump', '--url', 'http://127.0.0.1:9000/');
-  const warning = /^xcron: warning: dump: --prune removes this key, .*: upload, foreign$/m;
-  assert.doesNotMatch((await apply([UPLOAD, relinked], '--dry-run')).err, /removes this key/);
-  assert.match((await apply([UPLOAD, relinked], '--prune', '--dry-run')).err, warning);
-  const renamed = await apply([UPLOAD, relinked, { ...DUMP, key: 'backup' }], '--prune', '--dry-run');
-  assert.match(renamed.out, /key \(was dump\)/);
-  assert.match(renamed.err, warning);
-  assert.match((await apply([UPLOAD, relinked], '--prune')).err, warning);
+  assert.equal((await apply([UPLOAD, relinked], '--dry-run')).code, 0);
+  for (const renamed of [[], [{ ...DUMP, key: 'backup' }]]) {
+    const { code, err } = await apply([UPLOAD, relinked, ...renamed], '--prune');
+    assert.match(err, /^--prune would remove the key "dump", .*: upload, foreign\. /m);
+    assert.equal(code, 1);
+  }
+  await run('task', 'cancel', 'key:foreign');
+  const { out } = await apply([{ ...UPLOAD, after: ['backup'] }, relinked, { ...DUMP, key: 'backup' }], '--prune');
+  assert.match(out, /key \(was dump\)/);
 });
 
 test('apply --prune replaces a chain at the quota', async (t) => {
@@ -205,8 +208,8 @@ test('an export has nothing that a task only inherits, and round-trips', async (
   }
 });
 
-test('an export omits the tasks behind one that it cannot have, so that a new installation accepts it', async (t) => {
-  const { apply, run } = await startNode(t);
+test('an export keeps the tasks behind one that it cannot have, and a new installation skips them', async (t) => {
+  const { apply, applyText, run } = await startNode(t);
   const daily = { schedule: '@daily' };
   const kept = [task('root', daily), task('next', { after: ['root'] })];
   const join = task('join', { ...daily, after: ['root', 'upload'] });
@@ -216,18 +219,40 @@ test('an export omits the tasks behind one that it cannot have, so that a new in
   // Its key is not that of the cancelled task.
   await apply([DUMP], '--namespace', 'shop');
   for (const flags of [[], ['--set', 's'], ['--all']]) {
-    const { out, err } = await run('export', '--format', 'json', ...flags);
-    const keys = JSON.parse(out).tasks.flatMap(({ key, namespace }) => (namespace === undefined ? [key] : []));
-    assert.deepEqual(keys.sort(), ['next', 'once', 'root']);
-    const skipped = [...err.matchAll(/task (\w+) was skipped because it runs after (\w+)/g)];
-    assert.deepEqual(skipped.map(([, key, upstream]) => `${key} ${upstream}`).sort(), [
-      'join upload',
-      'late once',
-      'upload dump',
-    ]);
-    const applied = await (await startNode(t)).applyText(out);
-    assert.equal(applied.code, 0, applied.err);
+    const { out } = await run('export', '--format', 'json', ...flags);
+    assert.match((await applyText(out, '--set', 's', '--prune')).out, /0 changed · 6 unchanged · 0 cancelled/);
+    const { code, err } = await (await startNode(t)).applyText(out);
+    const skipped = [...err.matchAll(/(\w+) was not applied, because a task that it runs after/g)];
+    assert.deepEqual([code, skipped.map(([, key]) => key).sort()], [0, ['join', 'late', 'upload']], err);
   }
+});
+
+test('an export with a token that cannot read an upstream task cancels nothing', async (t) => {
+  const node = await startTenantNode(t);
+  const token = await node.createToken('team', { tags: ['team'] });
+  const file = join(createTemporaryDirectory(t), 'tasks.yaml');
+  const run = (...args: string[]) => runCliInProcess([...args, '--server', node.url], { XCRON_API_TOKEN: token });
+  const tags = ['team', 'set:s'];
+  for (const one of [DUMP, { ...UPLOAD, tags }, task('other', { schedule: '@daily', tags })])
+    await node.call(ROOT_TOKEN, 'POST', '/v1/tasks', one);
+  const { out } = await run('export', '--set', 's');
+  writeFileSync(file, out);
+  assert.equal((await run('apply', file, '--prune')).out, '0 created · 0 changed · 2 unchanged · 0 cancelled');
+  // The token cannot edit that task, and the edit must not pass as skipped.
+  writeFileSync(file, out.replace('9000/upload', '9000/edited'));
+  assert.equal((await run('apply', file, '--prune')).code, 1);
+});
+
+test('a new installation skips a task without a due time before its future end', async (t) => {
+  const { apply } = await startNode(t);
+  const ending = task('dump', {
+    schedule: '@yearly',
+    starts_at: '2099-02-01T00:00:00Z',
+    ends_at: '2099-03-01T00:00:00Z',
+  });
+  const { code, err } = await apply([ending, UPLOAD]);
+  assert.match(err, /dump was not applied, because it has no due time left/);
+  assert.equal(code, 0);
 });
 
 test('a filtered export keeps a link to a task outside its filter, and names that task', async (t) => {

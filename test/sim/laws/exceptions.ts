@@ -100,10 +100,6 @@ export const EXCEPTIONS = {
   queuedRunWaits: { page: 'schedules.md', quote: '| `queue` | The new run waits.' },
   queueSendsLatest: { page: 'schedules.md', quote: 'If several become due, only the latest is sent' },
   queueExtendsStartDeadline: { page: 'schedules.md', quote: 'Time spent waiting for `overlap: queue` does not count.' },
-  futureEndNeedsDueTime: {
-    page: 'tasks.md',
-    quote: 'a new task without a due time before its future `ends_at` is invalid, even if it comes from an export.',
-  },
   skipWaitsForChain: {
     page: 'dependencies.md',
     quote:

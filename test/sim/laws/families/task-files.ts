@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
 import type { Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
-import { DAY_MS, usesField, withoutSteps } from '../scenario.ts';
+import { DAY_MS, withoutSteps } from '../scenario.ts';
 import { pathOf } from '../world/api.ts';
 import { applyFile, runCommand } from '../world/command-line.ts';
 
@@ -57,18 +57,10 @@ const exportApplies: Law = {
   check: (trial) =>
     trial.play({}, async (play) => {
       const { world } = play;
-      // The copy's first run can be after its end.
-      trial.excuseIf(
-        'intervalFromCreation',
-        trial.scenario.cadence === 'interval' && usesField(trial.scenario, 'ends_at'),
-      );
       const exported = await runCommand(world, ['export', '--format', 'json']);
       assert.ok(exported.code === 0, `export exits with ${exported.code}: ${exported.err}`);
       if (JSON.parse(exported.out).tasks.length === 0) return;
       const { code, err } = await applyFile(world, exported.out, ['--namespace', 'copy']);
-      const tasks = await Promise.all(play.keys.map((key) => play.readTask(key)));
-      const hasFutureEnd = tasks.some((task) => Date.parse(task?.ends_at ?? '') > world.nowMs);
-      trial.excuseIf('futureEndNeedsDueTime', hasFutureEnd && err.includes('never fires with this ends_at'));
       assert.ok(code === 0, `apply refuses the export: ${err}\nexport said: ${exported.err}`);
     }),
 };
