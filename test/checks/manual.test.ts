@@ -100,6 +100,7 @@ describe('the examples in the docs', () => {
       .replaceAll('http://127.0.0.1:8000', node.url)
       .replaceAll('http://127.0.0.1:9000', sink.url)
       .replaceAll('--port 9001', '--port 0')
+      .replaceAll('xcron cron ', 'env -u XCRON_SERVER -u XCRON_API_TOKEN xcron cron ')
       .replaceAll(TASK_ID, taskId);
 
   async function runBlock(block: CodeBlock, taskId: string): Promise<void> {

@@ -13,14 +13,14 @@ export function addCronCommand(program: Command, run: ActionRunner): void {
     .addOption(new Option('--dialect <NAME>', 'the syntax of the file').choices(CRONTAB_DIALECTS).default('cron'))
     .option('--users', 'a user name precedes each command, as in /etc/crontab')
     .option('--no-users', 'no user name precedes the commands, even if the file looks like a system crontab')
-    .option('--mailto', 'mail the failures of a line to its MAILTO, instead of notifying --on-failure-url')
+    .option('--mailto', "mail failures to MAILTO through the node's relay, instead of notifying --on-failure-url")
     .option('--no-store-output', 'do not send the output of commands to the node')
     .option(
       '--passthrough-logs',
       'write the output of commands unchanged to its own stream, and the log to standard error',
     )
-    .option('--seamless-restart', 'keep starting lines while a stop waits for commands, and run @reboot once per boot')
-    .option('--dry-run', 'check the file and print each line with its next runs, then exit');
+    .option('--seamless-restart', 'start lines during a stop without a pause, and run @reboot once per boot')
+    .option('--dry-run', 'check the file and the settings, print each line with its next runs, and exit');
   addTaskServerOptions(command, 'default: an embedded node');
   addSettingOptions(command, { isHidden: true })
     .addHelpText('after', '\nWithout a server, the command embeds a node, which takes the settings of "xcron serve".')

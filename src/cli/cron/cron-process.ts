@@ -3,13 +3,16 @@ import { ok } from '../../lib/base/result.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
+import { printUsageError } from '../client/server-options.ts';
 import type { SystemTimeZone } from '../import/system-time-zone.ts';
 import { TERMINATION_SIGNALS, waitForStopSignal } from '../process-exit.ts';
 import { OBSERVATION_INTERVAL_MS } from './agreement.ts';
 import { claimFirstStartOfBoot } from './boot-marker.ts';
+import type { CronNode } from './cron-node.ts';
 import type { CronOptions } from './cron-options.ts';
 import { CronRunner } from './cron-runner.ts';
 import type { CrontabFiles } from './crontab-files.ts';
+import { findMailProblem, hasDefaultAlert, isMailDue, sendMail } from './failure-mail.ts';
 import { LineExecutor } from './line-executor.ts';
 import type { StoredLines } from './line-schedules.ts';
 import { listLines, toCrontab } from './load-crontab.ts';
@@ -20,6 +23,7 @@ interface CronProcessOptions {
   readonly system: SystemTimeZone;
   readonly app: string;
   readonly options: CronOptions;
+  readonly node: CronNode;
   readonly context: CommandContext;
   readonly print: (message: string) => void;
 }
@@ -46,9 +50,11 @@ export class CronProcess {
   }
 
   async run(api: ApiClient, isAlone: boolean): Promise<ExitCode> {
-    const { paths, files, system, app, options, context, print } = this.#options;
-    const { terminal } = context;
-    const executor = new LineExecutor(options, context);
+    const { paths, files, system, app, options, node, context, print } = this.#options;
+    const { terminal, environment } = context;
+    const executor = new LineExecutor(options, context, async (line, text, run) => {
+      if (node.sendmail !== 'unused' && (await isMailDue(api, line, run))) await sendMail(app, line, text, environment);
+    });
     const isSeamless = options.seamlessRestart === true;
     const runner = new CronRunner({ api, app, executor, terminal, isAlone, isSeamless });
     void waitForStopSignal(() => runner.terminate(), STOP_SIGNALS).then(() => {
@@ -60,7 +66,12 @@ export class CronProcess {
     const runRebootLines = (): void => this.#runRebootLines(executor, api.namespace);
     // Only the stored lines show whether a misread zone fails the start.
     const mayFail = !system.zone.ok && system.misread !== null;
-    const connected = runner.connect(mayFail ? () => {} : runRebootLines);
+    const connected = runner.connect(async (stored) => {
+      // A refusal would stop the schedules of an existing app.
+      const problem = stored?.size === 0 ? await this.#findMailProblem(api) : null;
+      if (problem !== null) await runner.stop(printUsageError(terminal, escapeControlCharacters(problem)));
+      else if (!mayFail) runRebootLines();
+    });
     const stored = await Promise.race([connected, runner.stopped.then(() => null)]);
     if (stored === null) return runner.stopped;
     const zone = this.#chooseZone(stored);
@@ -72,6 +83,7 @@ export class CronProcess {
           escapeControlCharacters(`xcron: running ${paths.join(' ')} as ${app}, in ${crontab.value.timezone}`),
         );
         runner.use(crontab.value);
+        void this.#findMailProblem(api).then((problem) => problem !== null && print(`warning: ${problem}`));
       }
       return crontab.ok;
     };
@@ -79,6 +91,13 @@ export class CronProcess {
     else if (mayFail) runRebootLines();
     const checks = setInterval(() => this.#apply !== null && files.check() && this.#apply(), OBSERVATION_INTERVAL_MS);
     return runner.stopped.finally(() => clearInterval(checks));
+  }
+
+  async #findMailProblem(api: ApiClient): Promise<string | null> {
+    const { files, node, context } = this.#options;
+    const lines = listLines(files.files, () => {});
+    const problem = node.sendmail === 'needed' ? findMailProblem(lines, context.environment) : null;
+    return problem === null || (await hasDefaultAlert(api)) ? null : problem;
   }
 
   #runRebootLines(executor: LineExecutor, namespace: string | null): void {

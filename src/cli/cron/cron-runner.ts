@@ -34,6 +34,8 @@ interface CronRunnerOptions {
 /** So many that no line waits for another. */
 const SLOTS = 10_000;
 const REQUEST_TIMEOUT_MS = 10_000;
+/** Longer than the default grace periods of Docker and Kubernetes, at whose end a new command would be killed. */
+const RESUME_AFTER_MS = 35_000;
 
 const MISSED_TEXTS: ReadonlyMap<unknown, string> = new Map([
   ['overlap', 'skipped, because the previous one is still running'],
@@ -50,8 +52,8 @@ interface Generation {
 }
 
 /** Resolves to false as soon as the signal aborts. */
-const waitForNextCheck = (signal: AbortSignal): Promise<boolean> =>
-  pause(OBSERVATION_INTERVAL_MS, true, { signal }).catch(() => false);
+const wait = (ms: number, signal: AbortSignal): Promise<boolean> => pause(ms, true, { signal }).catch(() => false);
+const waitForNextCheck = (signal: AbortSignal): Promise<boolean> => wait(OBSERVATION_INTERVAL_MS, signal);
 
 /** Keeps the schedules of a crontab registered, and executes its lines when the nodes say that they are due. */
 export class CronRunner {
@@ -88,10 +90,10 @@ export class CronRunner {
    * Waits for a node, and resolves to the stored lines. Resolves to null if the runner stops first, as it does if its
    * token is refused. Otherwise `onTried` is called after the first try, whether or not a node has responded.
    */
-  async connect(onTried: () => void): Promise<StoredLines | null> {
+  async connect(onTried: (stored: StoredLines | null) => Promise<void>): Promise<StoredLines | null> {
     const { signal } = this.#stopping;
     let stored = await this.#tryToConnect();
-    if (!signal.aborted) onTried();
+    if (!signal.aborted) await onTried(stored);
     while (stored === null && (await waitForNextCheck(signal))) stored = await this.#tryToConnect();
     return signal.aborted ? null : stored;
   }
@@ -112,9 +114,9 @@ export class CronRunner {
   }
 
   /**
-   * Takes no more runs, and waits for the running commands, including `@reboot`. With `--seamless-restart`, it does not
-   * wait for `@reboot`, and keeps taking runs while no other runner does, until the commands that are running now have
-   * ended. It then waits for the rest.
+   * Waits for the running commands. After RESUME_AFTER_MS, or at once with `--seamless-restart`, it takes runs again
+   * while no other runner does, until the scheduled commands that are running now have ended. It then waits for the
+   * rest. `@reboot` may be a daemon that never ends, so it keeps no lines starting.
    */
   async stop(code: ExitCode): Promise<void> {
     if (this.#stopping.signal.aborted) return;
@@ -123,10 +125,9 @@ export class CronRunner {
     this.#current?.retired.abort();
     // After a failed start, the process must not live on for `@reboot`.
     if (code !== EXIT_CODES.done) this.terminate();
-    if (isSeamless && this.#current !== null && executor.runningCount > 0) {
-      void executor.waitForRunning().then(() => this.#closing.abort());
-      await this.#workWhileAlone(this.#current.crontab);
-    }
+    void executor.waitForRunning(({ schedule }) => schedule !== null).then(() => this.#closing.abort());
+    const isLasting = await wait(isSeamless ? 0 : RESUME_AFTER_MS, this.#closing.signal);
+    if (isLasting && this.#current !== null) await this.#workWhileAlone(this.#current.crontab);
     await this.#draining;
     await executor.waitForRunning();
     this.#outcome.resolve(code);

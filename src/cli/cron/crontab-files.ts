@@ -2,7 +2,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import type { CronOptions } from './cron-options.ts';
-import { SETTINGS_COMMENT } from './line-settings.ts';
+import { findSettingsText } from './line-settings.ts';
 import { type CrontabFile, checkCrontabFile } from './load-crontab.ts';
 import { findPathThatOthersCanWrite } from './path-ownership.ts';
 
@@ -14,7 +14,7 @@ const STABLE_CHECKS_IF_EMPTY = 12;
 
 /** Keeps the comments that hold settings. */
 const stripComments = (text: string): string =>
-  text.replace(/^[ \t]*(#.*)/gm, (line, comment: string) => (SETTINGS_COMMENT.test(comment) ? line : ''));
+  text.replace(/^[ \t]*(#.*)/gm, (line, comment: string) => (findSettingsText(comment) === null ? '' : line));
 
 interface SeenFile {
   readonly state: string;

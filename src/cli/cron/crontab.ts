@@ -18,8 +18,8 @@ import {
 } from '../import/crontab-parser.ts';
 import type { LineDiagnostic } from '../import/import-entry.ts';
 import type { CronOptions } from './cron-options.ts';
-import { hasMisplacedSettings, type LineSettings, parseLineSettings, SETTINGS_COMMENT } from './line-settings.ts';
-import { readMailto } from './mailto.ts';
+import { findSettingsText, hasMisplacedSettings, type LineSettings, parseLineSettings } from './line-settings.ts';
+import { listRecipients, readMailto } from './mailto.ts';
 
 /**
  * Parses a crontab for execution. Unlike the importer, it guesses nothing. It follows crontab(5) of Debian and cronie,
@@ -61,13 +61,10 @@ const SUPERCRONIC_YEAR_MAX = 2099;
 const VARIABLES_MAX = 1_000;
 const IGNORED_FLAGS_MESSAGE =
   '-n, -q and a leading dash have no effect: only failures alert, and every run is logged. To store no output, set output=off';
-const MISPLACED_SETTINGS_MESSAGE =
-  'these settings are ignored: write them on their own line above the command, as "# xcron: NAME=VALUE", with the colon';
+const MISPLACED_SETTINGS_MESSAGE = 'this sets nothing: write settings above the command, as "# xcron: NAME=VALUE"';
 const AFTER_MACRO_MESSAGE =
   'a crontab has no @after: give this line the times of the other line, and write "# xcron: after=NAME" above it';
 const VARIABLE_WARNINGS = new Map([
-  ['MAILTO', 'MAILTO has no effect without --mailto: failures go to --on-failure-url'],
-  ['MAILFROM', "MAILFROM has no effect: the sender is the node's --mail-from"],
   ['USER', 'USER does not change who runs the commands. Use --users for that'],
   ['TZ', 'TZ applies only to commands. Use CRON_TZ for the schedules'],
 ]);
@@ -79,23 +76,23 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
   let scope: LineScope = { variables: {}, timezone: null, delayMs: 0, mailUrl: null };
   let variableCount = 0;
   let comment: { readonly line: number; readonly settings: LineSettings } | null = null;
+  const isLineName = (word: string): boolean => entries.some(({ settings }) => settings.name === word);
   for (const [index, raw] of [...text.split('\n'), ''].entries()) {
     const line = index + 1;
     // Unlike in Debian's cron, a command loses its trailing spaces, and a quoted value keeps them.
     const content = raw.trim();
     const fail = (reason: string): void => void errors.push({ line, reason });
     const warn = (reason: string): void => void warnings.push({ line, reason });
-    const [, settingsText] = SETTINGS_COMMENT.exec(content) ?? [];
-    if (settingsText !== undefined) {
+    const isBlank = content === '' || content.startsWith('#');
+    const problem = isBlank ? null : findLineProblem(content);
+    const assignment = problem === null ? parseAssignment(content) : null;
+    const settingsText = problem === null && assignment === null ? findSettingsText(content) : null;
+    if (settingsText !== null) {
       const settings = parseLineSettings(settingsText, comment?.settings ?? {});
       if (settings.ok) comment = { line, settings: settings.value };
       else fail(settings.error);
-      continue;
-    }
-    const isBlank = content === '' || content.startsWith('#');
-    const problem = isBlank ? null : findLineProblem(content);
-    if (problem === null && hasMisplacedSettings(content)) warn(MISPLACED_SETTINGS_MESSAGE);
-    const assignment = problem === null ? parseAssignment(content) : null;
+      if (isBlank) continue;
+    } else if (problem === null && hasMisplacedSettings(content, isLineName)) warn(MISPLACED_SETTINGS_MESSAGE);
     // Otherwise the settings of a line that was commented out would apply to the next one.
     if (comment !== null && (isBlank || assignment !== null))
       warnings.push({ line: comment.line, reason: 'these settings are ignored: no command follows on the next line' });
@@ -110,6 +107,8 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
       const reason = assignment.value === '' ? undefined : VARIABLE_WARNINGS.get(assignment.name);
       if (syntax.mailto && assignment.name === 'MAILTO')
         scope = { ...scope, mailUrl: readMailto(assignment.value, warn) };
+      else if (assignment.name === 'MAILTO' && assignment.value !== '' && listRecipients(assignment.value).length === 0)
+        warn('MAILTO is not used: it has no address such as ops@example.com, and no user name');
       else if (reason !== undefined) warn(reason);
     } else if (!isBlank) {
       const read = readEntry(content, syntax, warn);

@@ -51,8 +51,7 @@ export function buildInvocation(
     const INVOCATION = JSON.stringify({ account, file, args, env, cwd: env.HOME });
     return { file: process.execPath, args: ['-e', SWITCH_USER_SCRIPT], env: { INVOCATION }, cwd: '/', input };
   }
-  // These variables hold xcron's token and secrets.
-  const inherited = Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('XCRON_')));
+  const inherited = omitOwnVariables(environment);
   if (dialect === 'supercronic') return { file, args, env: { ...inherited, ...variables }, cwd: '.', input };
   const { username, homedir } = findOwnUser();
   const env = { PATH: CRON_PATH, HOME: homedir, ...inherited, ...variables, SHELL: file };
@@ -60,3 +59,7 @@ export function buildInvocation(
   const hasHome = existsSync(`${env.HOME}/.`);
   return { file, args, env: { ...env, LOGNAME: username ?? inherited.LOGNAME }, cwd: hasHome ? env.HOME : '/', input };
 }
+
+/** These variables hold xcron's token and secrets. */
+export const omitOwnVariables = (environment: Invocation['env']): Invocation['env'] =>
+  Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith('XCRON_')));

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { JobResult } from '../../client/worker/worker-job.ts';
+import type { ReceivedRun } from '../../client/worker/worker-types.ts';
 import { NODE_TIMER_MS_MAX } from '../../lib/base/clock.ts';
 import { serializeDuration } from '../../lib/text/duration.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
@@ -18,12 +19,15 @@ import { ProcessGroups } from './process-groups.ts';
 const SUCCESS = 'exit status 0';
 
 interface RunningCommand {
-  readonly name: string;
+  readonly line: CronLine;
   readonly stop: AbortController;
   readonly result: Promise<JobResult>;
 }
 
+type FailureHook = (line: CronLine, text: string, run: ReceivedRun | undefined) => Promise<void>;
+
 interface ExecuteOptions {
+  readonly run?: ReceivedRun;
   readonly cancelled?: AbortSignal;
   /** The node does not know of a command that has lost its lease, so the runner applies the line's `overlap` too. */
   readonly appliesOverlap?: boolean;
@@ -35,13 +39,15 @@ interface ExecuteOptions {
 export class LineExecutor {
   readonly #options: CronOptions;
   readonly #context: CommandContext;
+  readonly #mailFailure: FailureHook;
   readonly #groups = new ProcessGroups();
   readonly #running = new Set<RunningCommand>();
   #logDrained: Promise<unknown> | null = null;
 
-  constructor(options: CronOptions, context: CommandContext) {
+  constructor(options: CronOptions, context: CommandContext, mailFailure: FailureHook) {
     this.#options = options;
     this.#context = context;
+    this.#mailFailure = mailFailure;
   }
 
   get runningCount(): number {
@@ -49,10 +55,10 @@ export class LineExecutor {
   }
 
   /** The promise never rejects. */
-  async execute(line: CronLine, { cancelled, appliesOverlap, isDetached }: ExecuteOptions): Promise<JobResult> {
+  async execute(line: CronLine, { run, cancelled, appliesOverlap, isDetached }: ExecuteOptions): Promise<JobResult> {
     const { overlap = 'allow', deadline = line.schedule === null ? Infinity : JOB_DEADLINE_MAX_MS } = line.settings;
     const earlier =
-      appliesOverlap && overlap !== 'allow' ? [...this.#running].filter(({ name }) => name === line.name) : [];
+      appliesOverlap && overlap !== 'allow' ? [...this.#running].filter((one) => one.line.name === line.name) : [];
     if (overlap === 'skip' && earlier.some(({ stop }) => !stop.signal.aborted)) {
       this.log(line, 'skipped, because its previous command is still running');
       return toJobResult('skipped', ', because its previous command is still running', '');
@@ -66,8 +72,15 @@ export class LineExecutor {
       else timer = setTimeout(expireIn, Math.min(ms, NODE_TIMER_MS_MAX), ms - NODE_TIMER_MS_MAX);
     };
     expireIn(deadline);
-    const result = Promise.all(earlier.map((one) => one.result)).then(() => this.#run(line, stop.signal, isDetached));
-    const command = { name: line.name, stop, result };
+    const result = Promise.all(earlier.map((one) => one.result)).then(async () => {
+      const ended = await this.#run(line, stop.signal, isDetached);
+      if (ended.error !== undefined && !cancelled?.aborted)
+        await this.#mailFailure(line, ended.error.stack ?? '', run).catch(({ message }: Error) =>
+          this.log(line, `the failure was not mailed: ${message.trim().replaceAll('\n', ': ')}`),
+        );
+      return ended;
+    });
+    const command = { line, stop, result };
     if (!isDetached) this.#running.add(command);
     await result;
     this.#running.delete(command);
@@ -80,8 +93,8 @@ export class LineExecutor {
   }
 
   /** Resolves when the commands that are running now have ended. */
-  async waitForRunning(): Promise<void> {
-    await Promise.all([...this.#running].map(({ result }) => result));
+  async waitForRunning(isAwaited: (line: CronLine) => boolean = () => true): Promise<void> {
+    await Promise.all([...this.#running].filter(({ line }) => isAwaited(line)).map(({ result }) => result));
   }
 
   log({ name }: Pick<CronLine, 'name'>, text: string): void {

@@ -1,12 +1,20 @@
 import { isMailAddress, MAIL_SCHEME, parseMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { formatNameList } from '../terminal.ts';
 
-export const MAILTO_FALLBACK = "Its lines run, and alert only the node's --on-failure-url";
+export const MAILTO_FALLBACK = "Its lines run, and alert the node's --on-failure-url, or else through sendmail";
+
+function splitWords(value: string): readonly string[] {
+  const [list = ''] = value.split(/(?:^|\s)#/, 1);
+  return list.split(/[\s,;]+/).flatMap((word) => word.replace(/^["'<]|["'>]$/g, '') || []);
+}
+
+/** The addresses and local users in `MAILTO`, without display names. None can be an option, a file or a program. */
+export const listRecipients = (value = ''): readonly string[] =>
+  splitWords(value.replace(/(?<![^\s,;])[^,;<@#]*</g, '<')).filter((word) => /^\w[\w.+='-]*(?:@[\w.-]+)?$/.test(word));
 
 /** Returns the `mailto:` URL for a value of `MAILTO`, or null. No value is an error, because the lines must still run. */
 export function readMailto(value: string, warn: (reason: string) => void): string | null {
-  const [list = ''] = value.split(/(?:^|\s)#/, 1);
-  const words = list.split(/[\s,;]+/).flatMap((word) => word.replace(/^["'<]|["'>]$/g, '') || []);
+  const words = splitWords(value);
   const addresses = words.filter(isMailAddress);
   const url = MAIL_SCHEME + addresses.join(',');
   const parsed = parseMailUrl(url);

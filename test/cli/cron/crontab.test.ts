@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import {
@@ -140,17 +140,51 @@ test('settings apply only to the command directly below them', () => {
   );
 });
 
-test('misplaced settings have no effect, and get a warning for their line', () => {
+test('settings apply without the colon and behind the command, which stays as it is', () => {
+  for (const dialect of ['cron', 'supercronic'])
+    for (const [above, command] of [
+      ['# xcron after=a name=b', 'b'],
+      ['#XCRON name="b", after=a', 'b'],
+      ['# xcron name=b\n# xcron: after=a', 'b'],
+      ['# xcron after=a\n# xcron: name=b after=a', 'b'],
+      ['', 'b # xcron: name=b after=a'],
+      ['', 'b " # xcron name=c" #xcron name="b" after=a\r'],
+      ['# xcron: name=b', "b # Bob's upload # xcron after=a"],
+      ['# xcron: name=b after=a', 'b # xcron after=a'],
+    ] as const) {
+      const { entries, errors, warnings } = parse([above, `@daily ${command}`, '@daily c'], { dialect });
+      assert.deepEqual([errors, warnings], [[], []], above + command);
+      assert.deepEqual(
+        entries.map(({ command, settings }) => [command, settings.name, settings.after]),
+        [
+          [command.trim(), 'b', ['a']],
+          ['c', undefined, undefined],
+        ],
+      );
+    }
+});
+
+test('a mistake in such settings is an error, as with the colon', () => {
+  for (const [text, cause] of [
+    ['# xcron nmae=b after=a\n@daily b', /did you mean name/],
+    ['# xcron afer=a\n@daily b', /did you mean after/],
+    ['# xcron after=a, c\n@daily b', /join their names with \+/],
+    ['# xcron after=a because it needs the dump\n@daily b', /is not a setting/],
+    ['@daily b # xcron: depends_on=a', /did you mean after=a/],
+    ['@daily b # xcron attempts=0', /allowed: 1 to 100/],
+    ['# xcron: after=c\n@daily b # xcron after=a', /after is set twice/],
+  ] as const)
+    assert.match(parse([text]).errors[0]?.reason ?? '', cause, text);
+});
+
+test('a comment that may be meant as settings has no effect, and gets a warning for its line', () => {
   const comments = [
-    '# xcron name=b after=a',
     '#XCRON deadline = 2h',
     '# xcron - attempts=3',
     '# xcron：name=b',
     '# xcron after: a',
-    '# xcron nmae=b after=a',
-    '# xcron needs=a',
-    '# xcron afer=a name=o',
-    '# xcron depends-on=a,c',
+    '# xcron after a',
+    '# xcron version=1',
     '# xcorn: name=b',
     '# cron: after=a',
     '# after=a+c',
@@ -160,15 +194,7 @@ test('misplaced settings have no effect, and get a warning for their line', () =
     'xcron:after=a',
     '@after=a',
   ];
-  const commands = [
-    'b # xcron: after=a',
-    'b "#" #xcron name="b"',
-    'b# xcron: after=a',
-    'b xcron: after=a',
-    'b # after=a',
-    'echo d # xcron: depends_on=a',
-    '@after a b',
-  ];
+  const commands = ['b# xcron: after=a', 'b xcron: after=a', 'b # after=a', '@after a b'];
   for (const dialect of ['cron', 'supercronic'])
     for (const lines of [
       ...comments.map((text) => [text, '@daily b']),
@@ -183,6 +209,8 @@ test('misplaced settings have no effect, and get a warning for their line', () =
 test('comments and commands that only resemble settings get no warning', () => {
   for (const text of [
     '# xcron runs this file after the deploy',
+    '# xcron after all',
+    '@daily b # xcron: see the wiki',
     '# xcron output: see the dashboard',
     '# Run by xcron after midnight',
     '# xcron --data-dir=/srv/xcron',
@@ -200,14 +228,16 @@ test('comments and commands that only resemble settings get no warning', () => {
     '@daily report name=b after=a # see the wiki',
     '@daily curl https://example.com/#after=a',
     '@daily echo "a # xcron: name=b" \' # after=a\'',
-  ])
-    assert.deepEqual(parse([text, '@daily c']).warnings, [], text);
+  ]) {
+    const { entries, errors, warnings } = parse([text, '@daily c']);
+    assert.deepEqual([errors, warnings, entries.flatMap(({ settings }) => Object.keys(settings))], [[], [], []], text);
+  }
 });
 
 test('a dry run warns of misplaced settings, and suggests expressions in the dialect of the file', async (t) => {
   const path = join(createTemporaryDirectory(t), 'crontab');
   for (const [dialect, text, warning] of [
-    ['cron', '# xcron name=b after=a\n@daily b', 'with the colon'],
+    ['cron', '# name=b after=a\n@daily b', 'NAME=VALUE"'],
     ['cron', '* */6 * * * b', 'write "0 */6 * * *"'],
     ['supercronic', '* */6 * * * b', 'write "0 */6 * * *"'],
     ['supercronic', '* */15 * * * * * b', 'write "0 */15 * * * * *"'],
@@ -258,7 +288,7 @@ test('a dry run prints the next runs, and fails on a bad line with its cause', a
   const { code, out, err } = await dryRun('\uFEFFMAILTO=me\r\nCRON_TZ=UTC\r\n0 3 * * * backup\r\n0 0 31 2 * off\r\n');
   assert.equal(code, 0);
   assert.match(out, /^line 3: backup-\w{8}\n[\s\S]*next +(\S+T03:00:00\S+ ?){3}$/);
-  assert.match(err, /:1: MAILTO has no effect.*--on-failure-url.*\n.*warning: .*:4: /);
+  assert.match(err, /^xcron: warning: .*:4: /);
   for (const [text, cause] of [
     ['61 * * * * a', /:1: .*61/],
     ['* * * * *', /then a command/],
@@ -278,6 +308,39 @@ test('a dry run prints the next runs, and fails on a bad line with its cause', a
     assert.equal(result.code, 2, text);
     assert.match(result.err, cause);
   }
+});
+
+test('a dry run names all that a start refuses, and creates nothing', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  const path = join(directory, 'crontab');
+  const missing = join(directory, 'missing');
+  const dryRun = (flags: readonly string[], environment = {}) =>
+    runCliInProcess(['cron', path, '--dry-run', ...flags], { XCRON_DATA_DIR: join(directory, 'data'), ...environment });
+  writeFileSync(path, '@daily a\n');
+  for (const [flags, environment, cause] of [
+    [[], { XCRON_NOTICE_FORMAT: 'slack' }, /XCRON_NOTIFICATION_FORMAT/],
+    [[], { XCRON_PEER: 'n1' }, /did you mean XCRON_PEERS/],
+    [['--app', 'Web'], {}, /--app must be/],
+    [['--callback-credentials', missing], {}, /callback credentials cannot be used/],
+    [['--tls-cert', missing, '--tls-key', missing], {}, /missing: /],
+    [[], { XCRON_SERVER: 'http://127.0.0.1:1' }, /--app is required/],
+    [['--app', 'a', '--server', 'http://127.0.0.1:1', '--http-port', '1'], {}, /configures an embedded node/],
+  ] as const) {
+    const { code, err } = await dryRun(flags, environment);
+    assert.match(err, cause);
+    assert.equal(code, 2, err);
+  }
+  assert.equal((await dryRun([])).code, 0);
+  writeFileSync(path, '# xcron after=upload\n@daily a\n');
+  assert.match((await dryRun([], { XCRON_NOTICE_FORMAT: 'slack' })).err, /after names upload.*NOTICE_FORMAT/s);
+  assert.deepEqual(readdirSync(directory), ['crontab']);
+});
+
+test('a dry run fails if a line would not run because another file has its name', async (t) => {
+  const paths = ['a', 'b'].map((name) => join(createTemporaryDirectory(t), name));
+  for (const path of paths) writeFileSync(path, '# xcron: name=backup\n@daily backup\n');
+  const { code, err } = await runCliInProcess(['cron', ...paths, '--dry-run']);
+  assert.deepEqual([code, /does not run: .* has the name backup too/.test(err)], [2, true]);
 });
 
 test('output becomes plain lines, and only its end is kept', () => {

@@ -29,6 +29,25 @@ test('with --seamless-restart, lines start until the commands that ran at the si
   assert.deepEqual([code, out.match(/\w+(?=: exit status 0)/g)], [0, ['first', 'second']], describe());
 });
 
+test('lines start again once a stop has lasted 35 seconds, but not for the sake of @reboot', async (t) => {
+  const crontab = `@reboot ${awaitFile('reboot.go')}\n${waits('long')}${line('due', 'true')}${line('late', 'true')}`;
+  const { runner, path, describe, ...lines } = await startRunner(t, crontab);
+  await lines.start('long');
+  await lines.waitForPid('long');
+  const signalledAtMs = performance.now();
+  runner.kill('SIGTERM');
+  await runner.waitForOutput('err', /waiting for running commands \(2\)/);
+  await lines.start('due');
+  await runner.waitForOutput('out', /due: exit status 0/);
+  assert.ok(performance.now() - signalledAtMs >= 34_990, describe());
+  writeFileSync(path('long.go'), '');
+  await lines.waitForEnd('long');
+  await lines.start('late');
+  writeFileSync(path('reboot.go'), '');
+  const { code, out } = await runner.exited;
+  assert.deepEqual([code, /late: started/.test(out)], [0, false], describe());
+});
+
 for (const [when, isRestarting] of [
   ['before the stop signal', false],
   ['during a seamless restart', true],
