@@ -2,8 +2,8 @@ import type { Handler, Xcron } from '../client/client.ts';
 
 /** Options for a node that is embedded in a program: `import { startNode } from 'xcron'`. */
 export interface NodeOptions {
-  /** The data directory of the node. Defaults to a temporary directory, which `stop` removes. */
-  readonly dataDir?: string | undefined;
+  /** The data directory, which is required without `clock`. Null selects a temporary one, which `stop` removes. */
+  readonly dataDir?: string | null | undefined;
   /**
    * How long to wait while another process uses `dataDir`, such as `60s`. This lets the new process of a deploy start
    * before the old one has exited. By default, `startNode` fails immediately.
@@ -68,7 +68,7 @@ export interface EmbeddedNode {
 /**
  * Starts a node, and resolves when it accepts tasks. A cluster member may still be waiting for its peers at that point.
  */
-export type StartNode = (options?: NodeOptions) => Promise<EmbeddedNode>;
+export type StartNode = (options: NodeOptions) => Promise<EmbeddedNode>;
 
 /**
  * A manually advanced clock for tests. Time is frozen between calls of `advance`, and several nodes can share one

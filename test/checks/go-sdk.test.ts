@@ -33,7 +33,7 @@ async function buildAndRunApplication(t: TestContext, buildEnv: Readonly<Record<
     env: { ...process.env, GOPROXY: 'off', ...buildEnv },
     stdio: 'pipe',
   });
-  const node = await startNode({ log: () => {} });
+  const node = await startNode({ dataDir: null, log: () => {} });
   t.after(node.stop);
   const child = spawn(join(cwd, 'clinic'), { env: { XCRON_URL: node.url } });
   t.after(() => child.kill('SIGKILL'));

@@ -44,7 +44,7 @@ function assertRunsJob(project: string): void {
   const program = `
     import { startNode } from 'xcron';
     import { connect, defineJob } from 'xcron/client';
-    const node = await startNode();
+    const node = await startNode({ dataDir: null });
     const { promise, resolve } = Promise.withResolvers();
     const app = connect({ url: node.url }).app('shop', { greet: defineJob('greet', { run: ({ data }) => resolve(data) }) });
     const worker = await app.work();

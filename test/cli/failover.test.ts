@@ -63,7 +63,7 @@ test('the CLI validates every URL in --server', async () => {
 });
 
 test('commands that open further connections use the whole list', async (t) => {
-  const node = await startNode({ token: 'the-token-of-the-node' });
+  const node = await startNode({ dataDir: null, token: 'the-token-of-the-node' });
   t.after(node.stop);
   const proxy = await startFakeNode(t, () => ({ status: 502 }));
   const stopping = await startFakeNode(t, ({ url }) =>

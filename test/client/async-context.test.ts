@@ -11,7 +11,7 @@ const customer = new AsyncLocalStorage<string>();
 const read = defineJob('read', { run: () => customer.getStore() ?? 'nobody' });
 
 async function startClient(t: TestContext, options: Parameters<typeof startNode>[0] = {}) {
-  const node = await startNode({ log() {}, ...options });
+  const node = await startNode({ dataDir: null, log() {}, ...options });
   t.after(node.stop);
   return node.client;
 }

@@ -16,7 +16,7 @@ export async function runClientTestSuite(
 ): Promise<void> {
   const secret = Buffer.alloc(32, 7).toString('base64');
   const token = 'token-of-the-tests';
-  const node = await startNode({ token, secrets: { test: secret }, log: () => {} });
+  const node = await startNode({ dataDir: null, token, secrets: { test: secret }, log: () => {} });
   t.after(node.stop);
   const env = { ...process.env, XCRON_URL: node.url, XCRON_API_TOKEN: token, XCRON_SECRET: secret };
   const tests = captureChildOutput(spawn(command, args, { cwd: resolve(CLIENTS, folder), env }));

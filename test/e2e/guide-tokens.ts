@@ -45,6 +45,7 @@ export async function openGuideNode(t: TestContext) {
   const metricsTokenFile = join(folder, 'metrics-token');
   writeFileSync(metricsTokenFile, METRICS_TOKEN, { mode: 0o600 });
   const { url, client, stop } = await startNode({
+    dataDir: null,
     token: NODE_TOKEN,
     settings: { metrics_token_file: metricsTokenFile },
   });

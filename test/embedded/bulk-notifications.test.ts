@@ -4,7 +4,7 @@ import { startNode } from '../../src/embedded/embedded.ts';
 import { NOTIFICATION_TAG } from '../../src/tasks/notifications/notification-tag.ts';
 
 test('a bulk cancel or pause matches a pending summary only by the tag of notifications', async (t) => {
-  const { client, stop } = await startNode({ log() {} });
+  const { client, stop } = await startNode({ dataDir: null, log() {} });
   t.after(stop);
   const summary = { name: 'failures of shop:mail', tags: [NOTIFICATION_TAG], schedule: 'in 1h' };
   await client.create({ ...summary, callback: { url: 'xcron://chat/' } });

@@ -53,7 +53,7 @@ test('the metric and doctor report the calendars that unfinished tasks use, with
 
 test('doctor reads the calendars with the API token, and says so if it has none', async (t) => {
   const token = 'a-token-that-is-long-enough-for-a-node';
-  const node = await startNode({ token });
+  const node = await startNode({ dataDir: null, token });
   t.after(() => node.stop());
   await node.client.setCalendar('office', [inDays(5)]);
   const callback = { url: 'https://api.example/report' };

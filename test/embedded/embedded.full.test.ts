@@ -235,8 +235,11 @@ test('startNode reports all invalid options in one error', async () => {
     assert.match(error.message, /unknown setting nats_ulr \(did you mean nats_url\?\)/);
     return true;
   });
-  await assert.rejects(startNode({ host: '0.0.0.0' }), /no API token is set/);
-  await assert.rejects(startNode({ settings: { notice_format: 'chat' } }), /is now called notification_format/);
+  await assert.rejects(startNode({ dataDir: null, host: '0.0.0.0' }), /no API token is set/);
+  await assert.rejects(
+    startNode({ dataDir: null, settings: { notice_format: 'chat' } }),
+    /is now called notification_format/,
+  );
   const dataDir = join(tmpdir(), 'xcron-none # the big disk');
   await assert.rejects(startNode({ dataDir }), /^TypeError: dataDir = ".*" contains a comment/);
   assert.equal(existsSync(dataDir), false);

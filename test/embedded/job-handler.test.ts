@@ -11,7 +11,7 @@ import { startNode } from '../../src/embedded/embedded.ts';
 const [SECRET, OTHER_SECRET] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString('base64')) as [string, string];
 
 test('handler() runs signed jobs over HTTP, and rejects all other requests', async (t) => {
-  const node = await startNode({ secrets: { shop: SECRET } });
+  const node = await startNode({ dataDir: null, secrets: { shop: SECRET } });
   t.after(node.stop);
   const server = createServer(async (request, response) => {
     const headers = request.headers as Record<string, string>;

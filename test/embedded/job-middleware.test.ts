@@ -19,7 +19,7 @@ const charge = defineJob('charge', {
 
 for (const [kind, options] of Object.entries({ polling: {}, 'in-process': { clock: movableClock() } }))
   test(`middleware wraps the jobs of ${kind} workers, and sees their errors`, async (t) => {
-    const node = await startNode(options);
+    const node = await startNode({ dataDir: null, ...options });
     t.after(node.stop);
     const errors: string[] = [];
     const middleware: JobMiddleware = ({ job, attempt }, next) =>

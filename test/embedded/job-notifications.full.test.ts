@@ -15,7 +15,7 @@ const charge = defineJob('charge', {
 
 for (const namespace of [undefined, 'clinic'])
   test(`notifications go to the worker that declares their job, in namespace ${namespace}`, async (t) => {
-    const node = await startNode(namespace === undefined ? {} : { namespace });
+    const node = await startNode({ dataDir: null, namespace });
     t.after(node.stop);
     const seen: string[] = [];
     const ended = defineJob('ended', {
@@ -32,7 +32,7 @@ for (const namespace of [undefined, 'clinic'])
   });
 
 test('a notification whose job fails creates no further one, and an undeclared path goes to any worker', async (t) => {
-  const node = await startNode();
+  const node = await startNode({ dataDir: null });
   t.after(node.stop);
   const ended = defineJob('ended', { on_failure, run: () => Promise.reject(new NonRetryableError('broken')) });
   const typo = defineJob('typo', { on_success: { url: 'xcron://shop/endde' }, run() {} });

@@ -4,7 +4,7 @@ import { defineJob } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 
 test('during a deploy, only the new worker gets the jobs of a new type', async (t) => {
-  const node = await startNode({ namespace: 'clinic' });
+  const node = await startNode({ dataDir: null, namespace: 'clinic' });
   t.after(node.stop);
   const errors: unknown[] = [];
   const options = { concurrency: 4, onError: (error: unknown) => void errors.push(error) };

@@ -149,7 +149,7 @@ for (const clock of [undefined, movableClock(START)]) {
 }
 
 test('with concurrent producers and a polling worker, a run starts after every keyed enqueue', async (t) => {
-  const node = await startNode();
+  const node = await startNode({ dataDir: null });
   let version = 0;
   let running = 0;
   let runningMax = 0;
@@ -204,7 +204,7 @@ test('stop() of an in-process worker aborts its job after the timeout', async (t
 });
 
 test('stopping an embedded node lets its polling worker deliver the running job', async () => {
-  const node = await startNode();
+  const node = await startNode({ dataDir: null });
   const started = Promise.withResolvers<void>();
   const proceed = Promise.withResolvers<void>();
   const errors: string[] = [];
@@ -227,7 +227,7 @@ test('stopping an embedded node lets its polling worker deliver the running job'
 });
 
 test('a schema validates the payload on both sides, and transforms it once', async (t) => {
-  const node = await startNode();
+  const node = await startNode({ dataDir: null });
   t.after(node.stop);
   const input = z.object({ text: z.string().transform((text) => `${text}!`) });
   const app = node.client.app('app', { shout: defineJob('shout', { input, run: ({ data }) => data.text }) });

@@ -131,7 +131,7 @@ test('a write warns of the weeks in which only one of two time zones has changed
 });
 
 test('a restricted token can neither see nor take a key that others wait for', async (t) => {
-  const node = await startNode({ token: ADMIN_TOKEN });
+  const node = await startNode({ dataDir: null, token: ADMIN_TOKEN });
   t.after(() => node.stop());
   const admin = node.client;
   const headers = { authorization: `Bearer ${ADMIN_TOKEN}`, 'content-type': 'application/json' };

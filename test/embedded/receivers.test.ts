@@ -34,6 +34,7 @@ test('during shutdown, client calls fail immediately, so that a callback cannot 
   const task = { schedule: NEVER_DUE, callback: { url: 'xcron://job/' } };
   const [started, proceed, finished] = [1, 2, 3].map(() => Promise.withResolvers<unknown>());
   const node = await startNode({
+    dataDir: null,
     receivers: {
       job: async () => {
         started?.resolve(null);
@@ -76,6 +77,7 @@ for (const ending of ['stop', 'timeout'] as const)
     const allAborted = Promise.withResolvers<void>();
     const aborted = new Set<string>();
     const node = await startNode({
+      dataDir: null,
       log() {},
       receivers: {
         async hang({ taskId, signal }): Promise<void> {

@@ -8,7 +8,7 @@ import { until } from '../harness/wait.ts';
 const SECRET = 'the-value-of-the-secret';
 
 test('a secret that is removed from a long callback during a run is redacted from the result', async (t) => {
-  const { client, stop } = await startNode({ secrets: { api: SECRET } });
+  const { client, stop } = await startNode({ dataDir: null, secrets: { api: SECRET } });
   t.after(stop);
   const callback = { url: 'xcron://shop/pay', body: { job: 'pay', data: 'x'.repeat(5_000) } };
   const headers = { 'x-key': formatSecretReference('api') };

@@ -122,7 +122,7 @@ describe('the repetition of a chain', () => {
   });
 
   test('is refused during an upgrade, unlike that of one task', async (t) => {
-    const { client, stop } = await startNode({ settings: { feature_level: 19 } });
+    const { client, stop } = await startNode({ dataDir: null, settings: { feature_level: 19 } });
     t.after(stop);
     await client.put('dump', { schedule: '@daily', callback: { url: 'xcron://shop/dump' } });
     const range = { from: '2d', again: true };

@@ -10,7 +10,7 @@ import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 for (const api of ['setTimeout', 'setImmediate'] as const)
   test(`startNode rejects a fake ${api}, and recommends the movable clock`, async (t) => {
     t.mock.timers.enable({ apis: [api] });
-    await assert.rejects(startNode(), /^Error: [^\n]*fake timers[^\n]*movableClock[^\n]*$/);
+    await assert.rejects(startNode({ dataDir: null }), /^Error: [^\n]*fake timers[^\n]*movableClock[^\n]*$/);
   });
 
 test('the check reports a bundle if its code was moved away from the files of the package', async (t) => {
@@ -26,7 +26,7 @@ for (const [runtime, message] of Object.entries({ bun: /cannot run on Bun/, deno
   test(`startNode rejects in-process workers on ${runtime}`, async (t) => {
     Object.defineProperty(process.versions, runtime, { value: '2.0.0', configurable: true });
     t.after(() => Reflect.deleteProperty(process.versions, runtime));
-    await assert.rejects(startNode({ receivers: { billing() {} } }), message);
+    await assert.rejects(startNode({ dataDir: null, receivers: { billing() {} } }), message);
   });
 
 test('work() rejects a movable clock on Deno', async (t) => {

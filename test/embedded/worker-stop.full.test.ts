@@ -8,7 +8,7 @@ import { until } from '../harness/wait.ts';
 for (const kind of ['a polling worker', "the test clock's worker"])
   test(`stopping ${kind} uses no attempt, and does not restart an at_most_once job`, async (t) => {
     const clock = kind === 'a polling worker' ? undefined : movableClock();
-    const node = await startNode({ log() {}, ...(clock && { clock }) });
+    const node = await startNode({ dataDir: null, log() {}, ...(clock && { clock }) });
     t.after(node.stop);
     const started: string[] = [];
     const reasons: unknown[] = [];
@@ -42,7 +42,7 @@ for (const [size, padding] of [
   ['large', 'x'.repeat(5_000)],
 ])
   test(`a deploy after cancelQueued() does not drop a running job with a key and a ${size} payload`, async (t) => {
-    const node = await startNode({ log() {} });
+    const node = await startNode({ dataDir: null, log() {} });
     t.after(node.stop);
     const started: string[] = [];
     async function run({ data, signal }) {

@@ -53,7 +53,7 @@ test('every kind of write reports the warnings of a task, and a read does not', 
 });
 
 test('the default failure URL of a node satisfies expect', async (t) => {
-  const node = await startNode({ settings: { on_failure_url: 'https://alerts.example/hook' } });
+  const node = await startNode({ dataDir: null, settings: { on_failure_url: 'https://alerts.example/hook' } });
   t.after(() => node.stop());
   assert.equal((await node.client.create({ schedule: DISTANT_CRON, expect, callback })).warnings, undefined);
 });

@@ -36,6 +36,7 @@ before(async () => {
   provider = await startMockIdentityProvider();
   sink = await openSink();
   node = await startNode({
+    dataDir: null,
     token: API_TOKEN,
     settings: { oidc_issuer: provider.issuer, oidc_audience: MOCK_AUDIENCE, oidc_grants: GRANTS },
   });

@@ -8,11 +8,21 @@ import { pathToFileURL } from 'node:url';
 
 const CURRENT = new URL('../../../', import.meta.url).href;
 const RELEASED = pathToFileURL(`${process.cwd()}/`).href;
-const NODE_MODULES = ['src/embedded/run.ts', 'src/embedded/movable-clock.ts'];
-const CLIENT_MODULES = ['src/client/client.ts', 'src/embedded/in-process-receiver.ts'];
+const RUN = 'src/embedded/run.ts';
+const CLOCK = 'src/embedded/movable-clock.ts';
+const CLIENT = 'src/client/client.ts';
+const RECEIVER = 'src/embedded/in-process-receiver.ts';
+/** Re-exports a module, with a function whose options are converted between the two versions. */
+const adapt = (url: string, name: string, conversion: string): string =>
+  `data:text/javascript,${encodeURIComponent(`
+    import { ${name} as original } from ${JSON.stringify(url)};
+    export * from ${JSON.stringify(url)};
+    export const ${name} = (options, ...rest) => original({ ...options, ${conversion} }, ...rest);`)}`;
 const REDIRECTS = new Map([
-  ...NODE_MODULES.map((path) => [RELEASED + path, CURRENT + path] as const),
-  ...CLIENT_MODULES.map((path) => [CURRENT + path, RELEASED + path] as const),
+  [RELEASED + RUN, adapt(CURRENT + RUN, 'runEmbeddedNode', 'dataDir: options.dataDir ?? null')],
+  [RELEASED + CLOCK, CURRENT + CLOCK],
+  [CURRENT + CLIENT, adapt(RELEASED + CLIENT, 'connect', 'namespace: options.namespace ?? undefined')],
+  [CURRENT + RECEIVER, RELEASED + RECEIVER],
 ]);
 /** The released checkout has no development dependencies. */
 const TEST_PACKAGES = ['zod', 'standardwebhooks'];

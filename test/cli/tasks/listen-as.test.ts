@@ -10,7 +10,7 @@ describe('xcron listen --as', () => {
   let node: EmbeddedNode;
   let environment: Readonly<Record<string, string>>;
   before(async () => {
-    node = await startNode({ token: TOKEN });
+    node = await startNode({ dataDir: null, token: TOKEN });
     environment = { XCRON_SERVER: node.url, XCRON_API_TOKEN: TOKEN };
   });
   after(() => node?.stop());

@@ -10,7 +10,7 @@ const digest = defineJob<number>('mail-digest', { run() {} });
 const NO_JOBS = { scheduled: 0, queued: 0, running: 0, paused: 0, completed: 0, cancelled: 0, failed: 0 };
 
 test('a job type is counted and emptied only in its namespace, and keeps its schedules', async (t) => {
-  const node = await startNode({ log() {} });
+  const node = await startNode({ dataDir: null, log() {} });
   t.after(node.stop);
   const shop = node.client.app('shop', { mail, digest });
   const staging = connect({ url: node.url, namespace: 'staging' }).app('shop', { mail });
@@ -73,7 +73,7 @@ test('a mistaken call does not select more jobs than intended', async (t) => {
 });
 
 test('cancelQueued cancels the follow-ups of running keys, and their instants can be named again', async (t) => {
-  const node = await startNode({ log() {} });
+  const node = await startNode({ dataDir: null, log() {} });
   const gate = Promise.withResolvers<void>();
   t.after(() => {
     gate.resolve();
@@ -107,7 +107,7 @@ test('cancelQueued cancels the follow-ups of running keys, and their instants ca
 });
 
 test('a job that fails after its follow-up was cancelled becomes a dead letter with its own payload', async (t) => {
-  const node = await startNode({ log() {} });
+  const node = await startNode({ dataDir: null, log() {} });
   const started = Promise.withResolvers<void>();
   const gate = Promise.withResolvers<void>();
   t.after(() => {

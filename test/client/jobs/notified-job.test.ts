@@ -5,7 +5,7 @@ import { startNode } from '../../../src/embedded/embedded.ts';
 import { until } from '../../harness/wait.ts';
 
 test('a job that on_failure names has its own retry and timeout, even if its worker connects later', async (t) => {
-  const { client, stop } = await startNode({ log() {} });
+  const { client, stop } = await startNode({ dataDir: null, log() {} });
   t.after(stop);
   const charge = defineJob('charge', {
     on_failure: { url: 'xcron://alerts/failed' },

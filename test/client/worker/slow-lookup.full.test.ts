@@ -9,7 +9,7 @@ import { until } from '../../harness/wait.ts';
 for (const useFetch of [false, true])
   test(`a worker runs jobs although every lookup takes over five seconds: useFetch=${useFetch}`, async (t) => {
     const token = 'the-token-of-the-node';
-    const { url, client, stop } = await startNode({ token });
+    const { url, client, stop } = await startNode({ dataDir: null, token });
     t.after(stop);
     const lookup: LookupFunction = (_host, _options, done) =>
       setTimeout(done, 5_100, null, [{ address: '127.0.0.1', family: 4 }]).unref();

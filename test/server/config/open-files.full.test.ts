@@ -40,11 +40,19 @@ test('Node raises the soft file limit to the hard limit, and /proc and the diagn
 });
 
 test('an embedded node accepts max_in_flight, and rejects values out of range or above the file limit', () => {
-  assert.equal(resolveEmbeddedSettings({ settings: { max_in_flight: 4 } }).values.maxInFlight, 4);
+  assert.equal(resolveEmbeddedSettings({ dataDir: null, settings: { max_in_flight: 4 } }).values.maxInFlight, 4);
   for (const value of [3, 16_385])
-    assert.throws(() => resolveEmbeddedSettings({ settings: { max_in_flight: value } }), /from 4 to 16384/);
+    assert.throws(
+      () => resolveEmbeddedSettings({ dataDir: null, settings: { max_in_flight: value } }),
+      /from 4 to 16384/,
+    );
   assert.match(
-    evaluate(900, 900, 'embedded/node-settings.ts', 'm.resolveEmbeddedSettings({ settings: { max_in_flight: 2000 } })'),
+    evaluate(
+      900,
+      900,
+      'embedded/node-settings.ts',
+      'm.resolveEmbeddedSettings({ dataDir: null, settings: { max_in_flight: 2000 } })',
+    ),
     /^max_in_flight = 2000 needs 6048 file descriptors, but the limit of this process is 900\./,
   );
 });

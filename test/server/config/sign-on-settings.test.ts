@@ -25,7 +25,7 @@ test('half a configuration of single sign-on is refused, and the message names t
 
 test('an embedded node refuses half a configuration too', () => {
   const settings = { oidc_issuer: 'https://login.example.com', oidc_audience: 'xcron', oidc_grants: ['a=admin'] };
-  assert.throws(() => resolveEmbeddedSettings({ settings }), /also needs api_token/);
+  assert.throws(() => resolveEmbeddedSettings({ dataDir: null, settings }), /also needs api_token/);
 });
 
 test('an unsafe or mistaken setting of single sign-on is refused', () => {

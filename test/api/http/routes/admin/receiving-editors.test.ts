@@ -20,7 +20,7 @@ interface ListedWorker {
 }
 
 async function openNode(t: TestContext) {
-  const { url, client: admin, stop } = await startNode({ token: ADMIN });
+  const { url, client: admin, stop } = await startNode({ dataDir: null, token: ADMIN });
   t.after(stop);
   const headersOf = (token: string) => ({ authorization: `Bearer ${token}`, 'content-type': 'application/json' });
   const send = <T>(token: string, path: string, body?: object) =>
