@@ -9,9 +9,9 @@ import (
 type App struct {
 	client     *Client
 	name       string
-	executors  map[string]func(Run, envelope) ([]byte, error) // By job name. Nil for a job without a handler.
-	schedules  map[string]NewTask                             // By task key.
-	settings   map[string]JobOptions                          // By job name. The options that workers declare for notifications.
+	executors  map[string]func(Run, envelope) (encodedResult, error) // By job name. Nil for a job without a handler.
+	schedules  map[string]NewTask                                    // By task key.
+	settings   map[string]JobOptions                                 // By job name. The options that workers declare for notifications.
 	mutex      sync.Mutex
 	lastCalls  map[string]*turn // By task key.
 	recorded   []*recordedJob   // Nil unless the app is recording.
@@ -28,7 +28,7 @@ func (a *App) Use(middleware ...Middleware) { a.middleware = append(a.middleware
 // NewApp returns an app without jobs. Its name has up to 60 lowercase letters, digits and hyphens.
 func NewApp(client *Client, name string) *App {
 	return &App{
-		client: client, name: name, executors: map[string]func(Run, envelope) ([]byte, error){},
+		client: client, name: name, executors: map[string]func(Run, envelope) (encodedResult, error){},
 		schedules: map[string]NewTask{}, settings: map[string]JobOptions{}, lastCalls: map[string]*turn{},
 	}
 }

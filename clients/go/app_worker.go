@@ -91,7 +91,7 @@ func (a *App) registerLater(ctx context.Context, pending []NewTask, worker Worke
 	}
 }
 
-func (a *App) execute(run Run) ([]byte, error) {
+func (a *App) execute(run Run) (encodedResult, error) {
 	var body struct {
 		envelope
 		Type any
@@ -102,17 +102,17 @@ func (a *App) execute(run Run) ([]byte, error) {
 		body.envelope = envelope{Job: strings.Trim(path, "/"), Data: run.Body}
 	}
 	if err != nil || body.Job == "" {
-		return nil, NonRetryable(errors.New(`the body of a job must be {"job": NAME, "data": PAYLOAD}`))
+		return encodedResult{}, NonRetryable(errors.New(`the body of a job must be {"job": NAME, "data": PAYLOAD}`))
 	}
 	if execute := a.executors[body.Job]; execute != nil {
 		run.JobName = body.Job
-		return runMiddleware(a.middleware, run, func(run Run) ([]byte, error) { return execute(run, body.envelope) })
+		return runMiddleware(a.middleware, run, func(run Run) (encodedResult, error) { return execute(run, body.envelope) })
 	}
 	// The error is retryable, because a newer version of the app may know the job.
-	return nil, fmt.Errorf("the app %s has no job with the name %q", a.name, body.Job)
+	return encodedResult{}, fmt.Errorf("the app %s has no job with the name %q", a.name, body.Job)
 }
 
-func runMiddleware(middleware []Middleware, run Run, execute func(Run) ([]byte, error)) (output []byte, err error) {
+func runMiddleware(middleware []Middleware, run Run, execute func(Run) (encodedResult, error)) (output encodedResult, err error) {
 	err = catchPanic(func() (err error) {
 		if len(middleware) == 0 {
 			output, err = execute(run)

@@ -34,6 +34,8 @@ type Execution struct {
 	Attempts      []Attempt  `json:"attempts"`
 	// The JSON value that a succeeded run stored, or nil.
 	Result json.RawMessage `json:"result,omitempty"`
+	// Why the result of a succeeded run was not stored.
+	ResultError string `json:"result_error,omitempty"`
 	// Who requested the manual run, the backfill or the chain. Empty for a scheduled run.
 	RequestedBy string `json:"requested_by,omitempty"`
 	// Who stopped the run, if anyone did.

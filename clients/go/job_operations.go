@@ -35,7 +35,7 @@ func (j *JobType[T, R]) Counts(ctx context.Context) (counts JobCounts, err error
 	}
 	for _, item := range listed.Items {
 		// A client without a namespace lists the types of all namespaces.
-		if item.Job == j.name && item.Namespace == j.app.client.Namespace {
+		if item.Job == j.name && item.Namespace == j.app.client.namespace() {
 			counts = item.Counts
 		}
 	}
@@ -81,8 +81,8 @@ func (j *JobType[T, R]) operate(ctx context.Context, operation string) error {
 		return nil
 	}
 	body := map[string]string{"app": j.app.name, "job": j.name}
-	if j.app.client.Namespace != "" {
-		body["namespace"] = j.app.client.Namespace
+	if j.app.client.namespace() != "" {
+		body["namespace"] = j.app.client.namespace()
 	}
 	_, err := j.app.client.send(ctx, request{method: "POST", path: "/v1/cluster/" + operation, body: body, needsIdempotencyKey: true}, nil)
 	return err

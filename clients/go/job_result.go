@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strconv"
 	"strings"
+	"time"
 )
 
 type jobResult struct {
@@ -18,6 +20,37 @@ type jobResult struct {
 	Deferred     bool         `json:"deferred,omitempty"`
 	Interrupted  bool         `json:"interrupted,omitempty"`
 	Error        *errorReport `json:"error,omitempty"`
+}
+
+// encodedResult has the result of a handler, or the reason why it cannot be stored. Both are empty if there is no result.
+type encodedResult struct {
+	json    []byte
+	problem string
+}
+
+// encodeResult returns no error, because a retry would repeat the effects of the job.
+func encodeResult(result any) encodedResult {
+	const prefix = "the result was not stored: " // A node reports a success whose text starts with this as result_error.
+	text, err := encodeJSON(result)
+	if err != nil {
+		return encodedResult{problem: truncate(prefix+"it is not JSON: "+err.Error(), textMax)}
+	} else if len(text) > resultBytesMax {
+		return encodedResult{problem: fmt.Sprintf("%sit has more than %d bytes", prefix, resultBytesMax)}
+	}
+	return encodedResult{json: text}
+}
+
+// responseError converts a failed response that a handler has returned. It may come from another service, so its status is not
+// passed on: a 410 would pause the schedule.
+func responseError(response *http.Response) error {
+	status := response.StatusCode
+	err := fmt.Errorf("the handler returned a response with status %d", status)
+	if status < 500 && status != 408 && status != 425 && status != 429 {
+		return NonRetryable(err)
+	} else if seconds, invalid := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 32); invalid == nil {
+		return RetryAfter(shortest(time.Duration(seconds)*time.Second, 24*time.Hour), err)
+	}
+	return err
 }
 
 type errorReport struct {

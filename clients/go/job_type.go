@@ -63,6 +63,7 @@ func Define[T any](app *App, name string, handler func(context.Context, *Job[T])
 }
 
 // DefineWithResult is like Define, for a handler whose result is stored. A result can be 16 KiB of JSON.
+// With any other, the job still succeeds, and Result returns an error with the code "result_not_stored".
 func DefineWithResult[T, R any](app *App, name string, handler func(context.Context, *Job[T]) (R, error), options *JobOptions) *JobType[T, R] {
 	j := &JobType[T, R]{app, name, orZero(options), handler == nil}
 	if _, isTaken := app.executors[name]; isTaken || !taskName.MatchString(j.taskName()) {
@@ -81,25 +82,21 @@ func DefineWithResult[T, R any](app *App, name string, handler func(context.Cont
 	if j.options.Retry != nil || j.options.Timeout != "" {
 		app.settings[name] = JobOptions{Retry: j.options.Retry, Timeout: j.options.Timeout}
 	}
-	app.executors[name] = func(run Run, body envelope) ([]byte, error) {
+	app.executors[name] = func(run Run, body envelope) (encodedResult, error) {
 		data, err := j.decode(body.Data, nil)
 		if err != nil {
 			// If the producer accepted the payload, another version of the worker may accept it too.
 			rejected := jobResult{Status: http.StatusUnprocessableEntity, Deferred: body.Validated, Error: &errorReport{Type: "PayloadRejectedError"}}
-			return nil, &resultError{err, rejected}
+			return encodedResult{}, &resultError{err, rejected}
 		}
 		result, err := handler(run.Context(), &Job[T]{run, data})
 		if _, isNone := any(result).(None); err != nil || isNone {
-			return nil, err
+			return encodedResult{}, err
 		}
-		// A retry would only repeat the effects of the job.
-		output, err := encodeJSON(&result)
-		if err != nil {
-			return nil, NonRetryable(fmt.Errorf("the job %s ran, but its result is not JSON: %w", name, err))
-		} else if len(output) > resultBytesMax {
-			return nil, NonRetryable(fmt.Errorf("the job %s ran, but its result exceeds %d bytes", name, resultBytesMax))
+		if response, _ := any(result).(*http.Response); response != nil && response.StatusCode >= 300 {
+			return encodedResult{}, responseError(response)
 		}
-		return output, nil
+		return encodeResult(&result), nil
 	}
 	return j
 }

@@ -23,13 +23,14 @@ const (
 
 // endedJob is an item of the response, or the error of the request.
 type endedJob struct {
-	Index     int
-	Outcome   string
-	Result    json.RawMessage
-	Task      Task
-	Execution Execution
-	State     string // How the job ended, if no run shows it.
-	err       error
+	Index       int
+	Outcome     string
+	Result      json.RawMessage
+	ResultError string `json:"result_error"`
+	Task        Task
+	Execution   Execution
+	State       string // How the job ended, if no run shows it.
+	err         error
 }
 
 type awaitedJob struct {

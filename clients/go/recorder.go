@@ -16,7 +16,7 @@ type recordedJob struct {
 	id      string
 	options EnqueueOptions
 	once    sync.Once
-	output  []byte
+	output  encodedResult
 	err     error
 	view    rawView // The app's mutex guards it.
 }
@@ -67,7 +67,8 @@ func (job *recordedJob) run(ctx context.Context) error {
 	finishedAt, complete := time.Now(), 100.0
 	job.update(func(view *rawView) {
 		if view.State, view.Error, view.FinishedAt = "failed", failure, &finishedAt; failure == nil {
-			view.State, view.Progress, view.Result = "succeeded", &complete, job.output
+			view.State, view.Progress, view.Result = "succeeded", &complete, job.output.json
+			view.ResultError = job.output.problem
 		}
 	})
 	return job.err
@@ -93,7 +94,7 @@ func (j *JobType[T, R]) record(content []byte, options EnqueueOptions) *Enqueued
 	}
 	job := &recordedJob{app: j.app, id: fmt.Sprint(len(j.app.recorded) + 1), options: options}
 	json.Unmarshal(content, &job.envelope) // encodeItem wrote it.
-	job.view = rawView{ID: job.id, Namespace: j.app.client.Namespace, App: j.app.name, Job: j.name, Key: options.Key, Run: 1, ResultRun: 1, State: "queued", CreatedAt: time.Now()}
+	job.view = rawView{ID: job.id, Namespace: j.app.client.namespace(), App: j.app.name, Job: j.name, Key: options.Key, Run: 1, ResultRun: 1, State: "queued", CreatedAt: time.Now()}
 	j.app.recorded = append(j.app.recorded, job)
 	return &EnqueuedJob[R]{ID: job.id, recorded: job}
 }

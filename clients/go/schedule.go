@@ -67,7 +67,7 @@ func (a *App) prune(ctx context.Context, results map[string]string) error {
 	ids := map[string]string{}
 	err := a.client.List(ctx, Filter{Tag: "app:" + a.name}, func(task Task) error {
 		// A client without a namespace lists the tasks of all namespaces.
-		isOwn := task.Namespace == a.client.Namespace && strings.HasPrefix(task.Key, a.name+":") && taskName.MatchString(task.Key)
+		isOwn := task.Namespace == a.client.namespace() && strings.HasPrefix(task.Key, a.name+":") && taskName.MatchString(task.Key)
 		if isOwn && results[task.Key] == "" && task.FinishedAt == nil {
 			removed = append(removed, task.NewTask)
 			ids[task.Key] = task.ID

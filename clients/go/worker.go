@@ -45,10 +45,10 @@ func (c *Client) Work(ctx context.Context, worker Worker) error {
 	if worker.Name == "" || worker.Handler == nil {
 		return errors.New("a worker needs a name and a handler")
 	}
-	return c.work(ctx, worker, nil, nil, func(run Run) ([]byte, error) { return nil, worker.Handler(run) })
+	return c.work(ctx, worker, nil, nil, func(run Run) (encodedResult, error) { return encodedResult{}, worker.Handler(run) })
 }
 
-func (c *Client) work(ctx context.Context, worker Worker, jobTypes []string, settings map[string]JobOptions, execute func(Run) ([]byte, error)) error {
+func (c *Client) work(ctx context.Context, worker Worker, jobTypes []string, settings map[string]JobOptions, execute func(Run) (encodedResult, error)) error {
 	nodes, root, err := c.endpoints()
 	switch {
 	case err != nil:

@@ -27,7 +27,6 @@ from django.test import TestCase, override_settings
 
 import xcron
 from test_xcron import DISTANT_CRON, TOKEN, URL, nodes, until
-from xcron._django_commit import _warn_once
 from xcron.django import exceptions, signals
 from xcron.testing import FakeQueue
 
@@ -138,13 +137,13 @@ class Backend(unittest.TestCase):
     def test_the_command_runs_the_tasks_of_all_queues(self) -> None:
         added = add.enqueue(1, second=2)
         retried = asyncio.run(fails_once_and_has_a_name_that_is_longer_than_the_name_of_a_job_can_be.aenqueue())
-        failed = returns_no_json.using(backend="default").enqueue()
+        opaque = returns_no_json.using(backend="default").enqueue()
         overdue = add.using(run_after=datetime(2020, 1, 1, tzinfo=timezone.utc), queue_name="Bulk_mail").enqueue(4)
         undeclared = nodes.call("POST", "/v1/jobs", {"jobs": [{"app": "shop", "job": "os.getpid"}]})["items"][0]
 
         def stop_when_finished() -> None:
             try:
-                until(lambda: all(map(is_finished, (added, retried, failed, overdue))))
+                until(lambda: all(map(is_finished, (added, retried, opaque, overdue))))
                 (schedule,) = nodes.list(tag="app:shop")
                 nodes.run(schedule["id"])
                 until(lambda: len(reports) == 1 and report.get_result(reports[0]).is_finished)
@@ -163,7 +162,8 @@ class Backend(unittest.TestCase):
         self.assertEqual((retried.return_value, retried.attempts), ([retried.id, 2], 2))
         self.assertEqual([error.exception_class for error in retried.errors], [ImproperlyConfigured])
         self.assertIn("not yet", retried.errors[0].traceback)
-        self.assertEqual((failed.status, failed.attempts), ("FAILED", 1))
+        self.assertEqual((opaque.status, opaque.attempts), ("SUCCESSFUL", 1))
+        self.assertRaisesRegex(xcron.XcronError, "not stored", getattr, opaque, "return_value")
         self.assertFalse(any(run["attempts"] for run in nodes.executions(undeclared["id"])))
 
     @with_options(APP="interrupted", JOB_DEFAULTS={"retry": {"attempts": 1}, "timeout": "1h"})
@@ -197,7 +197,8 @@ class Backend(unittest.TestCase):
         until(lambda: all(map(is_finished, (shallow, deep, large))))
         self.assertRegex(shallow.errors[0].traceback, r"(?s)^Traceback .* in _run\n.* in look_up\n.*\nKeyError: 'sku'$")
         self.assertRegex(deep.errors[0].traceback, r"(?s)^\[truncated\]\n  File .*\nKeyError: 'sku'$")
-        self.assertEqual((large.status, dict(finished)[large.id]), ("FAILED", "FAILED"))
+        self.assertEqual((large.status, dict(finished)[large.id]), ("SUCCESSFUL", "SUCCESSFUL"))
+        self.assertRaisesRegex(xcron.XcronError, "more than 16384 bytes", getattr, large, "return_value")
 
     def test_imports_further_task_modules(self) -> None:
         Path(folder.name, "chores.py").write_text(f"from {framework.__name__} import task\n@task\ndef sweep(): ...")
@@ -260,7 +261,7 @@ class Backend(unittest.TestCase):
 class Transactions(unittest.TestCase):
     def setUp(self) -> None:
         self.app = self.id().rpartition(".test_")[2].replace("_", "-")[:40].strip("-")
-        changed = with_options(APP=self.app, ENQUEUE_ON_COMMIT=True)
+        changed = with_options(APP=self.app)
         changed.enable()
         self.addCleanup(changed.disable)
 
@@ -343,8 +344,13 @@ class Transactions(unittest.TestCase):
         hooks = []
         jobs = {f"{__name__}.add": {"on_failure": {"url": "not a URL"}}}  # Only the node refuses it.
         with with_options(APP=self.app, ENQUEUE_ON_COMMIT=True, JOBS=jobs), self.assertLogs("xcron") as logs:
-            with transaction.atomic():
-                first, _, second = add.enqueue(1), echo.enqueue(2), add.enqueue(3)
+            with self.assertRaisesRegex(xcron.XcronError, "transaction has committed.*: 1$"), transaction.atomic():
+                with transaction.atomic():  # Django replaces its list of hooks.
+                    transaction.on_commit(lambda: hooks.append("dropped"))
+                    transaction.set_rollback(True)
+                first = add.enqueue(1)
+                transaction.on_commit(transaction.atomic(lambda: None))
+                _, second = echo.enqueue(2), add.enqueue(3)
                 transaction.on_commit(lambda: hooks.append("ran"))
         self.assertEqual((self.stored(), hooks, len(logs.output)), ([2], ["ran"], 2))
         for result, line in zip((first, second), logs.output):
@@ -360,20 +366,30 @@ class Transactions(unittest.TestCase):
 
         with with_options(ENQUEUE_ON_COMMIT=True, TIMEOUT=3600), patch.object(xcron.Client, "_send", fail):
             for count in (3, 1):
-                with transaction.atomic():
+                with self.assertRaises(xcron.XcronError), transaction.atomic():
                     for number in range(count):
                         echo.enqueue(number)
         self.assertEqual(has_time, [True, False, False, True])
 
-    def test_warns_once_if_the_option_is_unset(self) -> None:
-        _warn_once.cache_clear()
-        with self.assertLogs("xcron") as logs, transaction.atomic():
-            for options, warnings in (({"ENQUEUE_ON_COMMIT": False}, 0), ({}, 1), ({}, 1)):
-                with with_options(APP=self.app, **options):
-                    echo.enqueue(1)
-                self.assertEqual(len(logs.output), warnings)
-            self.assertEqual(self.stored(), [1, 1, 1])
-        self.assertIn("ENQUEUE_ON_COMMIT", logs.output[0])
+    def test_the_error_of_an_earlier_hook_drops_no_task(self) -> None:
+        with self.assertRaises(ZeroDivisionError), transaction.atomic():
+            echo.enqueue(1)
+            transaction.on_commit(lambda: 1 / 0)
+            echo.enqueue(2)
+        self.assertEqual(self.stored(), [1, 2])
+
+    def test_can_enqueue_before_the_commit(self) -> None:
+        with with_options(APP=self.app, ENQUEUE_ON_COMMIT=False), transaction.atomic():
+            echo.enqueue(1)
+            self.assertEqual(self.stored(), [1])
+
+    @patch.dict("os.environ", XCRON_NAMESPACE="staging")
+    def test_obeys_the_namespace_variable(self) -> None:
+        for options, namespace in (({}, "staging"), ({"NAMESPACE": None}, None)):
+            with with_options(APP=self.app, **options):
+                result = echo.enqueue(1)
+                stored: Any = nodes.get(result.id)
+                self.assertEqual((stored["namespace"], echo.get_result(result.id).args), (namespace, [1]))
 
 
 @with_options(ENQUEUE_ON_COMMIT=True)

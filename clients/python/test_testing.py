@@ -60,7 +60,7 @@ class FakeQueueTest(unittest.TestCase):
         opaque = xcron.App("opaque").job(name="opaque")(lambda: object())
         with FakeQueue(inline=True):
             self.assertRaisesRegex(xcron.XcronError, "id", ship.enqueue, {"id": "x"})
-            self.assertRaisesRegex(xcron.NonRetryableError, "cannot be stored", opaque.enqueue)
+            self.assertRaisesRegex(xcron.XcronError, "succeeded, but .* not stored", opaque.enqueue().result)
 
     def test_raises_the_error_of_a_handler_and_can_retry(self) -> None:
         with FakeQueue() as queue:

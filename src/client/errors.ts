@@ -34,8 +34,8 @@ export class XcronError extends Error {
   override readonly name = 'XcronError';
   /**
    * A code from the error catalogue, such as `schedule_refused`. It is `not_reached` if no node responded,
-   * `node_stopped` if the client belongs to an embedded node that has stopped, and `not_sent` for an item that
-   * `enqueueMany` never sent.
+   * `node_stopped` if the client belongs to an embedded node that has stopped, `not_sent` for an item that
+   * `enqueueMany` never sent, and `result_not_stored` for a succeeded job whose result was too large or not JSON.
    */
   readonly code: string;
   /** Refines `code`: `schedule_ended` for a valid schedule with no runs left. */

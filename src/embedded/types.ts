@@ -15,7 +15,7 @@ export interface NodeOptions {
   readonly host?: string;
   /** The token that clients of the HTTP API must send. `client` sends it automatically. */
   readonly token?: string | undefined;
-  /** The namespace that `client` uses. */
+  /** The namespace that `client` uses. `XCRON_NAMESPACE` does not apply. */
   readonly namespace?: string | undefined;
   /** The time zone of tasks that do not specify one. Defaults to UTC. */
   readonly timezone?: string;

@@ -64,3 +64,11 @@ test('job enqueue --wait prints the result or the error, and job retry retries t
   assert.equal(refused.code, 1);
   assert.match(refused.err, /lowercase/);
 });
+
+test('job enqueue --wait says why a succeeded job has no result', async (t) => {
+  const { client, xcron } = await start(t);
+  await client.app('shop', { count: defineJob('count', { run: () => 1n }) }).work();
+  const { code, out, err } = await xcron('job enqueue shop:count --wait');
+  assert.deepEqual([code, out], [0, '']);
+  assert.match(err, /succeeded, but the result was not stored: .*BigInt/);
+});

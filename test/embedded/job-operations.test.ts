@@ -134,15 +134,6 @@ for (const concurrency of [1, 4])
     );
   });
 
-test('a client without a namespace warns once that it ignores XCRON_NAMESPACE', async (t) => {
-  const fresh = await import('../../src/client/client.ts?unwarned');
-  const warn = t.mock.method(console, 'warn', () => {});
-  process.env.XCRON_NAMESPACE = 'staging';
-  const counts = [{ namespace: 'staging' }, {}, {}].map((options) => fresh.connect(options) && warn.mock.callCount());
-  delete process.env.XCRON_NAMESPACE;
-  assert.deepEqual(counts, [0, 1, 1]);
-});
-
 test('instanceof accepts the errors of another copy of the client', async () => {
   const copy = await import('../../src/client/errors.ts?copy');
   class Declined extends NonRetryableError {}

@@ -178,17 +178,14 @@ test('with concurrent producers and a polling worker, a run starts after every k
 test('errors are retried, retried later or final, and result() reports the reason', async (t) => {
   const { clock, seen, job } = await startApp(t, ({ data, attempt }) => {
     if (data === 'final') throw new NonRetryableError('no recipient');
-    if (data === 'large') return 'é'.repeat(8_192);
-    if (data === 'bigint') return 1n;
     if (attempt === 1) throw data === 'later' ? new RetryAfterError('10m') : new Error('busy');
     return attempt;
   });
-  for (const [data, message] of Object.entries({ final: /no recipient/, large: /16384 bytes/, bigint: /not JSON/ }))
-    await assert.rejects((await job.enqueue(data)).result(), { state: 'failed', message });
+  await assert.rejects((await job.enqueue('final')).result(), { state: 'failed', message: /no recipient/ });
   const retried = [await job.enqueue('later'), await job.enqueue('flaky')];
   await clock.advance('1h');
   assert.deepEqual(await Promise.all(retried.map((one) => one.result())), [2, 2]);
-  assert.deepEqual([seen.length, seen.at(-1)], [7, 'later 10T12:10:00']);
+  assert.deepEqual([seen.length, seen.at(-1)], [5, 'later 10T12:10:00']);
 });
 
 test('stop() of an in-process worker aborts its job after the timeout', async (t) => {

@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { systemClock } from '../../src/lib/base/clock.ts';
+import { RESULT_BYTES_MAX } from '../../src/lib/text/run-result.ts';
 import { formatSecretReference } from '../../src/tasks/callbacks/redact-secrets.ts';
-import { RESULT_BYTES_MAX } from '../../src/tasks/limits.ts';
 import { until } from '../harness/wait.ts';
 
 const SECRET = '1234-private';
@@ -51,7 +51,7 @@ test('a declared response body is stored verbatim as the result, with secrets re
   }
 });
 
-test('a result that is too large or invalid fails the run without a retry, and names the cause', async (t) => {
+test('a result that is too large or invalid is dropped from a succeeded run, which names the cause', async (t) => {
   const { run } = await setUp(t);
   for (const [body, cause] of [
     [JSON.stringify('x'.repeat(RESULT_BYTES_MAX - 1)), /more than 16384 bytes/],
@@ -59,9 +59,9 @@ test('a result that is too large or invalid fails the run without a retry, and n
     ['done', /not valid JSON/],
     [Buffer.from([0x22, 0xff, 0x22]), /not valid JSON/],
   ] as const) {
-    const { state, result, attempts } = JSON.parse(await run(body));
-    assert.deepEqual([state, result, attempts.length, attempts[0].error], ['failed', undefined, 1, 'result_invalid']);
-    assert.match(attempts[0].excerpt, cause);
+    const { state, result, result_error, attempts } = JSON.parse(await run(body));
+    assert.deepEqual([state, result, attempts.length], ['succeeded', undefined, 1]);
+    assert.match(result_error, cause);
   }
 });
 
@@ -117,12 +117,12 @@ test('the output of a polling worker is stored or rejected like a response body,
     await node.client.create({ schedule: 'now', callback: { ...callback, url: 'xcron://mail/' } });
     const [{ lease, headers }] = (await polled).jobs;
     await poll({ results: [{ lease, status: 204, output }] });
-    const { result, attempts } = await (await get(`/executions/${headers['webhook-id']}?wait=25s`)).json();
-    return attempts.at(-1).error ?? result;
+    const { result, result_error } = await (await get(`/executions/${headers['webhook-id']}?wait=25s`)).json();
+    return result_error ?? result;
   };
   assert.deepEqual(await run(`["${SECRET}"]`), [formatSecretReference('api')]);
   assert.equal(await run('1234'), 1234);
-  assert.equal(await run(JSON.stringify('é'.repeat(RESULT_BYTES_MAX / 2))), 'result_invalid');
+  assert.match(await run(JSON.stringify('é'.repeat(RESULT_BYTES_MAX / 2))), /more than 16384 bytes/);
   const { items } = await (await get('/targets')).json();
   assert.deepEqual(items[0].worker, { depth: 0, oldest_scheduled_at: null, pollers: 1, slots: 3 });
 });

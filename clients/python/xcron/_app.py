@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import json
 import re
 import threading
 import time
@@ -21,8 +20,8 @@ from ._event_loop import _await_inline, _resolve
 from ._job import Job, _Data, _JobSettings, _log_warnings, _Return
 from ._job_links import _check_upstream_jobs, _sort_upstream_first
 from ._key_order import _KeyOrder
-from ._payload import _to_json
 from ._poll import _BATCH_MAX
+from ._result import _encode_result, _reject_failed_response
 from ._run import Run, _current_run, _parse_envelope
 from ._types import Duration, Task
 from ._worker import Receiver
@@ -30,7 +29,6 @@ from ._worker import Receiver
 if typing.TYPE_CHECKING:
     from typing_extensions import Unpack
 
-_RESULT_BYTES_MAX = 16 * 1024
 _DECLARING_JOBS_MAX = 200  # With more jobs, their names and settings might not fit into a poll.
 
 _Middleware = TypeVar("_Middleware", bound="Callable[[Run], Iterator[object] | AbstractContextManager[object]]")
@@ -149,12 +147,12 @@ class App:
                 removed[key] = task
         return removed
 
-    def _run_inline(self, run: Run) -> Any:
+    def _run_inline(self, run: Run) -> dict[str, Any]:
         """
-        Runs one attempt without a worker, and returns its result as parsed JSON or raises its error. Django's
+        Runs one attempt without a worker, and returns its result for a node or raises its error. Django's
         connections stay open, because the caller may be in a transaction.
         """
-        return json.loads(_encode_result(Context().run(self._run_job, run, _await_inline)))
+        return _encode_result(Context().run(self._run_job, run, _await_inline))
 
     def _run_job(self, run: Run, wait: Callable[[object], object]) -> object:
         """Calls the middleware and the handler. `wait` blocks for an awaitable, and returns any other value as is."""
@@ -166,12 +164,12 @@ class App:
 
         async def run_in_task() -> object:
             with self._enter_middleware(run):
-                return await _resolve(job._call(body))
+                return _reject_failed_response(await _resolve(job._call(body)))
 
         if self._middleware and inspect.iscoroutinefunction(job._handler):
             return wait(run_in_task())
         with self._enter_middleware(run):
-            return wait(job._call(body))
+            return _reject_failed_response(wait(job._call(body)))
 
     def _enter_middleware(self, run: Run) -> AbstractContextManager[object]:
         with ExitStack() as stack:
@@ -240,19 +238,9 @@ class _AppWorker(Receiver):
         return self._app._run_job(run, partial(self._await, self._executing[run.id]))
 
     def _success_result(self, returned: object) -> dict[str, Any]:
-        return {"status": 204} if returned is None else {"status": 200, "output": _encode_result(returned)}
+        return _encode_result(returned)
 
 
 def _is_refused_for_upstream(error: XcronError, job: Job[Any, Any], unavailable: set[str]) -> bool:
     """Whether the error may only mean that one of the unavailable tasks does not exist or has finished."""
     return error.code == "schedule_refused" and not unavailable.isdisjoint(job._upstream_keys)
-
-
-def _encode_result(returned: object) -> str:
-    try:
-        output = json.dumps(returned, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_to_json)
-        if len(output.encode()) > _RESULT_BYTES_MAX:
-            raise ValueError(f"it exceeds {_RESULT_BYTES_MAX} bytes")
-    except Exception as error:  # A retry would only repeat the effects of the job.
-        raise NonRetryableError(f"the job ran, but its result cannot be stored: {error}") from None
-    return output

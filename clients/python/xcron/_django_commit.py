@@ -5,8 +5,9 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Callable
-from functools import cache
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -22,6 +23,7 @@ _BRIEF_TRY_SECONDS = 0.3
 # By result ID. Only Django's hooks hold the values, so a rollback removes them.
 _deferred: WeakValueDictionary[str, _DeferredEnqueue] = WeakValueDictionary()
 _outage = threading.local()
+_failures: ContextVar[list[XcronError] | None] = ContextVar("xcron_commit_failures", default=None)
 
 
 def _open_transactions() -> list[Any]:
@@ -29,10 +31,46 @@ def _open_transactions() -> list[Any]:
     return [one for one in connections.all(initialized_only=True) if one.in_atomic_block and one.commit_on_exit]
 
 
-@cache
-def _warn_once(alias: str) -> None:
-    remedy = f"set ENQUEUE_ON_COMMIT in the OPTIONS of TASKS[{alias!r}] to True, or to False to keep this behavior"
-    _log.warning("a task was enqueued inside a transaction, so it can run before the commit: %s", remedy)
+def _install_hook_runner(connection: Any) -> None:
+    """
+    Django skips the remaining hooks after one that raises, and has no public way to run code after the last one
+    (`run_and_clear_commit_hooks` in django/db/backends/base/base.py). The replacement raises the error of an enqueue
+    after all hooks, and sends the tasks that the error of another hook would drop.
+    """
+    if "run_and_clear_commit_hooks" in vars(connection):
+        return
+    run_hooks = connection.run_and_clear_commit_hooks
+
+    def run_all_hooks() -> None:
+        remaining = connection.run_on_commit  # Django removes each hook from this list before it calls it.
+        with _collect_failures():
+            try:
+                run_hooks()
+            finally:
+                for _, hook, *_ in remaining:
+                    if isinstance(hook, _DeferredEnqueue):
+                        hook()
+
+    connection.run_and_clear_commit_hooks = run_all_hooks
+
+
+@contextmanager
+def _collect_failures() -> Iterator[list[XcronError]]:
+    """Only the outermost call raises, because a hook can commit a transaction of its own."""
+    if (failures := _failures.get()) is not None:
+        yield failures
+        return
+    token = _failures.set(failures := [])
+    try:
+        yield failures
+    finally:
+        _failures.reset(token)
+    if failures:
+        first, *others = failures
+        if others:
+            first.detail += f". Further tasks that may be lost, and that the logger xcron names: {len(others)}"
+            first.args = (first.detail,)
+        raise first
 
 
 def _with_delay(item: JobItem[Any]) -> JobItem[Any]:
@@ -48,8 +86,8 @@ def _with_delay(item: JobItem[Any]) -> JobItem[Any]:
 
 class _DeferredEnqueue:
     """
-    Calls `on_end` with None or the error. It raises nothing, because Django would skip its remaining hooks. The log
-    record of an error has the result, with the task's arguments, in its attribute `task_result`.
+    A commit hook that calls `on_end` with None or the error. The log record of an error has the result, with the task's
+    arguments, in its attribute `task_result`.
     """
 
     def __init__(self, job: Job[Any, Any], item: JobItem[Any], result: Any, on_end: Callable[[Any], None]) -> None:
@@ -60,20 +98,24 @@ class _DeferredEnqueue:
         self._uncommitted = len(transactions)
         _deferred[result.id] = self
         for connection in transactions:
-            connection.on_commit(self._on_commit)
+            _install_hook_runner(connection)
+            connection.on_commit(self)
 
-    def _on_commit(self) -> None:
+    def __call__(self) -> None:
         self._uncommitted -= 1
         if self._uncommitted != 0:
             return
         try:
             self._send()
         except Exception as error:
-            text = "the transaction has committed, but the task %s (id %s) may be lost: %s"
-            _log.exception(
-                text, self.result.task.module_path, self.result.id, error, extra={"task_result": self.result}
-            )
+            task = f"{self.result.task.module_path} (id {self.result.id})"
+            text = f"the transaction has committed, but the task {task} may be lost: {error}"
+            _log.exception("%s", text, extra={"task_result": self.result})
             self._on_end(error)
+            failure = XcronError(text, vars(error), was_sent=getattr(error, "was_sent", False))
+            failure.__cause__ = error
+            with _collect_failures() as failures:
+                failures.append(failure)
         else:
             self._on_end(None)
 

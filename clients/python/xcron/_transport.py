@@ -9,6 +9,7 @@ import time
 from base64 import b64encode
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from enum import Enum
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -39,12 +40,26 @@ def _parse_proxy(proxy: str | None) -> str | None:
     raise ValueError("proxy is not the URL of an HTTP proxy: write http://proxy.example:3128, for example")
 
 
-def _path_prefix(namespace: str | None) -> str:
+class _Default(Enum):
+    """The default of an option whose None has a meaning of its own."""
+
+    ENVIRONMENT = "environment"
+
+
+def _resolve_namespace(namespace: str | None | _Default) -> str | None:
+    if namespace is not _Default.ENVIRONMENT:
+        return namespace
+    namespace = os.environ.get("XCRON_NAMESPACE") or None
+    _path_prefix(namespace, source="XCRON_NAMESPACE=")
+    return namespace
+
+
+def _path_prefix(namespace: str | None, source: str = "") -> str:
     if namespace is None:
         return "/v1"
     if re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}", namespace) is None:
         raise ValueError(
-            f"{namespace!r} is not a namespace: write up to 64 letters, digits, dots, hyphens and underscores"
+            f"{source}{namespace!r} is not a namespace: write up to 64 letters, digits, dots, hyphens and underscores"
         )
     return f"/v1/namespaces/{namespace}"
 

@@ -9,10 +9,12 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
 from functools import cache, partial
 from importlib import import_module
+from json import loads
 from typing import TYPE_CHECKING, Any
 
 from django import VERSION
@@ -21,10 +23,11 @@ from django.core.exceptions import ImproperlyConfigured
 from django.utils import timezone
 from django.utils.module_loading import autodiscover_modules
 
-from . import App, Client, Job, JobItem, NonRetryableError, SnoozeError, current_run
-from ._app import _encode_result
-from ._django_commit import _deferred, _DeferredEnqueue, _open_transactions, _warn_once
+from . import App, Client, Job, JobItem, SnoozeError, XcronError, current_run
+from ._django_commit import _deferred, _DeferredEnqueue, _open_transactions
 from ._options import _RUN_FIELDS
+from ._result import _encode_result, _reject_failed_response, _result_not_stored
+from ._transport import _Default
 
 if TYPE_CHECKING or VERSION >= (6, 0):  # Here the backport also creates Django's own tasks.
     from django.tasks import TaskContext, TaskResult, TaskResultStatus, exceptions, signals
@@ -56,6 +59,15 @@ _apps: dict[tuple[str, str, str], App] = {}
 _lock = threading.Lock()
 
 
+class _TaskResult(TaskResult):
+    @property
+    def return_value(self) -> Any:
+        """Raises if the task has succeeded with a result that was not stored."""
+        if isinstance(value := super().return_value, XcronError):
+            raise value
+        return value
+
+
 class XcronBackend(BaseTaskBackend):
     """
     Each queue is an app, and each task is a job of that app. The queue `mail` is the app `APP--mail`.
@@ -79,7 +91,7 @@ class XcronBackend(BaseTaskBackend):
         super().__init__(alias, params)
         if unknown := self.options.keys() - _OPTIONS:
             raise ImproperlyConfigured(f"TASKS[{alias!r}] has no option {min(unknown)}: use {', '.join(_OPTIONS)}")
-        if not isinstance(self.options.get("ENQUEUE_ON_COMMIT", False), bool):
+        if not isinstance(self.options.get("ENQUEUE_ON_COMMIT", True), bool):
             raise ImproperlyConfigured(f"the option ENQUEUE_ON_COMMIT of TASKS[{alias!r}] must be True or False")
         if not isinstance(self.options.get("TASK_MODULES", ()), (list, tuple)):
             raise ImproperlyConfigured(f"the option TASK_MODULES of TASKS[{alias!r}] must be a list of module names")
@@ -100,7 +112,7 @@ class XcronBackend(BaseTaskBackend):
             client = Client(
                 option("URL"),
                 token=option("TOKEN"),
-                namespace=option("NAMESPACE"),
+                namespace=option("NAMESPACE", _Default.ENVIRONMENT),
                 timeout=option("TIMEOUT", 30),
                 proxy=option("PROXY"),
             )
@@ -149,9 +161,7 @@ class XcronBackend(BaseTaskBackend):
     def _waits_for_commit(self, job: Job[Any, Any]) -> bool:
         if job._app.client._is_fake or not _open_transactions():  # The transaction of a TestCase never commits.
             return False
-        if "ENQUEUE_ON_COMMIT" not in self.options:
-            _warn_once(self.alias)
-        return bool(self.options.get("ENQUEUE_ON_COMMIT"))
+        return bool(self.options.get("ENQUEUE_ON_COMMIT", True))
 
     def _end_deferral(self, result: TaskResult, error: Exception | None) -> None:
         """Runs after the commit. Until then, the result is READY and `task_enqueued` has not been sent."""
@@ -177,6 +187,7 @@ class XcronBackend(BaseTaskBackend):
         if run is None and stored["run_count"]:
             run = client._find(f"{client._path(stored['id'])}/executions/{view['run']}")
         attempts = [one for one in run["attempts"] if one["result"] != "withheld"] if run else []
+        cause = view.get("result_error")
         return _update(
             self._result(task, result_id, call),
             status=TaskResultStatus(_STATUSES.get(view["state"], "READY")),
@@ -185,7 +196,7 @@ class XcronBackend(BaseTaskBackend):
             finished_at=_local(view["finished_at"]),
             errors=[_stored_error(one) for one in attempts if one["result"] in ("failed", "lost")],
             worker_ids=[one["node_id"] for one in attempts],  # They do not identify the worker's process.
-            _return_value=view.get("result"),
+            _return_value=_result_not_stored(view["id"], cause) if cause else view.get("result"),
         )
 
     def _find(self, result_id: str) -> tuple[Any, Any]:
@@ -203,7 +214,7 @@ class XcronBackend(BaseTaskBackend):
         """Returns the declared task and the payload of a stored job, if it belongs to this backend."""
         body: Any = stored["callback"].get("body") if stored else None
         call = body.get("data", {}) if isinstance(body, dict) and "job" in body else None
-        if not isinstance(call, dict) or stored["namespace"] != self.options.get("NAMESPACE"):
+        if not isinstance(call, dict) or stored["namespace"] != self._app("default").client._namespace:
             return None, None
         if (task := self._find_task(_job_name, body["job"])) is None:
             return None, None
@@ -257,27 +268,28 @@ class XcronBackend(BaseTaskBackend):
         context = [TaskContext(task_result=result)] if task.takes_context else []
         try:
             # An async task sends its queries to this thread, whose connections the worker renews.
-            returned = task.call(*context, *result.args, **result.kwargs)
-            try:
-                _update(result, _return_value=normalize_json(returned))
-            except (TypeError, ValueError) as error:  # A retry would only repeat the effects of the task.
-                raise NonRetryableError(f"the task ran, but its result cannot be stored: {error}") from None
-            _encode_result(result._return_value)  # It fails here, so that `task_finished` has the stored status.
+            returned = _reject_failed_response(task.call(*context, *result.args, **result.kwargs))
         except SnoozeError:
             raise
         except BaseException as error:
             vars(error)["_xcron_error_type"] = _importable_path(type(error))
             signals.task_finished.send_robust(type(self), task_result=_fail(result, error))
             raise
-        _update(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now())
+        with suppress(Exception):  # The worker then finds the cause itself, unless it can encode the value.
+            returned = normalize_json(returned)
+        stored = _encode_result(returned)
+        value = (
+            _result_not_stored(run.task_id, stored["text"]) if "text" in stored else loads(stored.get("output", "null"))
+        )
+        _update(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now(), _return_value=value)
         signals.task_finished.send_robust(type(self), task_result=result)  # A broken receiver must not repeat the task.
-        return result.return_value
+        return returned
 
     def _result(self, task: Task, result_id: str, call: dict[str, Any]) -> TaskResult:
         """The runs of a schedule have only a queue name."""
         run_after, enqueued_at = (call.get(n) and datetime.fromisoformat(call[n]) for n in ("run_after", "enqueued_at"))
         changes = {"queue_name": call["queue_name"], "priority": call.get("priority", task.priority)}
-        return TaskResult(
+        return _TaskResult(
             task=replace(task, backend=self.alias, run_after=run_after, **changes),
             id=result_id,
             status=TaskResultStatus.READY,

@@ -44,6 +44,7 @@ class RecordedJob:
     _attempts: list[dict[str, Any]] = field(default_factory=list, repr=False)
     _created_at: datetime = field(default_factory=lambda: datetime.now(timezone.utc), repr=False)
     _version: int = field(default=1, repr=False)
+    _result_error: dict[str, str] = field(default_factory=dict, repr=False)
 
     @property
     def data(self) -> Any:
@@ -60,7 +61,9 @@ class RecordedJob:
         try:
             run = Run(f"run_{self.id}", self.id, at, at, None, len(self._attempts), f"/{self.name}", {}, body)
             vars(run)["_on_progress"] = lambda percent, message: self.progress.append((percent, message))
-            self.result = self._job._app._run_inline(run)
+            outcome = self._job._app._run_inline(run)
+            self.result = json.loads(outcome.get("output", "null"))
+            self._result_error = {"result_error": outcome["text"]} if "text" in outcome else {}
             self.state = "succeeded"
         except BaseException as error:
             self.state, report = "failed", _error_result(error)
@@ -91,7 +94,7 @@ class RecordedJob:
         if self.state == "pending":
             view["state"] = "queued" if self._is_due() else "scheduled"
         if self.state == "succeeded":
-            view |= {"progress": 100, **({} if self.result is None else {"result": self.result})}
+            view |= {"progress": 100, **({} if self.result is None else {"result": self.result}), **self._result_error}
         if self.state == "failed":
             view["error"] = {"type": last["error_type"], "message": last["excerpt"], "stack": last["error_stack"]}
         return {**view, "finished_at": last.get("ended_at") or self._resource()["finished_at"]}
@@ -102,7 +105,7 @@ class RecordedJob:
         task: dict[str, Any] = {"id": self.id, "name": f"{app.name}:{self.name}", "namespace": app.client._namespace}
         task |= {"callback": {"url": f"xcron://{app.name}/{self.name}", "body": self._body()}, "finished_at": ended_at}
         run = {"state": self.state, "ended_at": ended_at, "result": self.result, "attempts": self._attempts}
-        return {**task, "run_count": 1, **run}
+        return {**task, "run_count": 1, **run, **self._result_error}
 
 
 class FakeQueue:

@@ -78,6 +78,7 @@ async function printResult(
     const result = extractRawJson(extractRawJsonItems(response.text, ['items'])[0] ?? '{}', ['result']);
     if (json === true) printJson(terminal, response);
     else if (result !== null) terminal.out(result);
+    if (item.result_error) terminal.err(`xcron: the job succeeded, but ${escapeControlCharacters(item.result_error)}`);
     if (outcome === 'succeeded') return EXIT_CODES.done;
     const attempt = execution?.attempts?.at(-1);
     const isPiped = terminal.width === undefined;

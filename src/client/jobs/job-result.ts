@@ -98,7 +98,13 @@ export async function waitForResult(
         if (signal.aborted || !(error instanceof XcronError && isRetryable(error, true))) throw error;
         return sleep(RETRY_DELAY_MS, [signal]);
       }));
-    if (ended?.outcome === 'succeeded') return ended.result;
+    if (ended?.outcome === 'succeeded') {
+      if (ended.result_error === undefined) return ended.result;
+      throw new XcronError(`the job ${id} succeeded, but ${ended.result_error}`, {
+        code: 'result_not_stored',
+        task_id: id,
+      });
+    }
     if (ended?.outcome === 'failed') throw new JobFailedError(ended.task, ended.execution ?? null, ended.state);
     if (ended?.outcome === 'not_found') {
       const message = `the job ${id} is no longer stored: retention has deleted it, or a restore from a backup has lost it. To keep finished jobs longer, raise the option retention or finished_jobs`;
@@ -119,7 +125,8 @@ async function readDirectly(
   let execution: Execution | null = null;
   for (let run = firstRun; run <= task.run_count; run += 1) {
     execution = await client.execution(id, run, { signal });
-    if (execution?.state === 'succeeded') return { outcome: 'succeeded', result: execution.result };
+    if (execution?.state === 'succeeded')
+      return { outcome: 'succeeded', result: execution.result, result_error: execution.result_error };
     if (execution?.ended_at === null) return;
   }
   if (task.finished_at === null) return;

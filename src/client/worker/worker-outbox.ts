@@ -1,4 +1,3 @@
-import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import { byteLength } from '../byte-length.ts';
 import type { JobResult } from './worker-job.ts';
 
@@ -7,7 +6,6 @@ export const POLL_ITEMS_MAX = 1_000;
 const RESULTS_BYTES_MAX = 120 * 1_024;
 const LOST_POLLS_MAX = 100;
 const TEXT_CHARS_MAX = 1_000;
-const OUTPUT_BYTES_MAX = 16 * 1_024;
 
 interface EncodedResult {
   readonly json: string;
@@ -23,9 +21,6 @@ export interface OutboxBatch {
 }
 
 export const EMPTY_BATCH: OutboxBatch = { results: [], released: [], lost: [] };
-
-export const isStorableOutput = (output: string): boolean =>
-  byteLength(output) <= OUTPUT_BYTES_MAX && tryParseJson(output) !== undefined;
 
 /** Holds what a worker still has to send: results, released leases and the ids of lost polls. */
 export class Outbox {

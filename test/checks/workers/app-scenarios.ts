@@ -235,13 +235,17 @@ export const APP_SCENARIOS: Readonly<Record<string, Scenario>> = {
     assert.equal((await testbed.request<Task>('GET', `/v1/tasks/${rare.id}`)).state, 'cancelled');
   },
 
-  'an oversized result, or an invalid payload that nobody validated, fails at once': async (t, testbed, command) => {
+  'an oversized result is dropped, and an invalid payload that nobody validated fails at once': async (
+    t,
+    testbed,
+    command,
+  ) => {
     const queue = testbed.createQueue(t, command);
     const app = await queue.startApp().work();
     // The limit of 16 KiB counts bytes of UTF-8, not characters or escape sequences.
     const largest = `<>${'é'.repeat(8_190)}`;
     assert.equal(await app.run('echo', largest), largest);
-    await queue.expectEnd((await app.enqueue('echo', `${largest}!`)).id, 'failed', 1);
+    await queue.expectEnd((await app.enqueue('echo', `${largest}!`)).id, 'succeeded', 1);
     const callback = { url: `xcron://${queue.name}/greet`, body: { job: 'greet', data: { name: ['Ada'] } } };
     const { attempts } = await queue.expectEnd(await queue.enqueue('', { callback }), 'failed', 1);
     assert.match(attempts.at(-1)?.excerpt ?? '', /name/);

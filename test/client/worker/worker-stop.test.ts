@@ -23,7 +23,7 @@ const afterAbort =
     once(signal, 'abort').then(() => end(signal.reason));
 const rethrow = afterAbort((reason) => Promise.reject(reason));
 
-test('only a handler that throws an ordinary error after the stop of its worker is interrupted', async () => {
+test('a stop interrupts a handler that throws an ordinary error, or returns after it has read its signal', async () => {
   const stop = new WorkerStoppingError();
   const failed = { status: 500, interrupted: false, deferred: false };
   const throwing = (error: Error) => afterAbort(() => Promise.reject(error));
@@ -33,7 +33,11 @@ test('only a handler that throws an ordinary error after the stop of its worker 
     [rethrow, 'the run was cancelled', {}],
     [throwing(new NonRetryableError('no')), stop, { status: 422 }],
     [throwing(new SnoozeError('1m')), stop, { status: 503, deferred: true }],
-    [afterAbort(() => {}), stop, { status: 204 }],
+    [afterAbort(() => {}), stop, { interrupted: true }],
+    [afterAbort(() => {}), 'the run was cancelled', { status: 204 }],
+    [async () => {}, stop, { status: 204 }],
+    [{ fetch: ({ signal }) => once(signal, 'abort').then(() => new Response()) }, stop, { interrupted: true }],
+    [{ fetch: async () => new Response() }, stop, { status: 200 }],
     // Like the crontab runner, this handler returns its failure.
     [{ fetch: async () => new Response('', { status: 500 }) }, stop, {}],
     // A listener may still be running.
@@ -52,4 +56,30 @@ test('the reason of a stop is still an AbortError, and does not replace an earli
   assert.ok(reason instanceof WorkerStoppingError && reason instanceof DOMException);
   assert.deepEqual([reason.name, reason.message], ['AbortError', 'the worker is stopping']);
   assert.ok(!(cancelled.signal.reason instanceof WorkerStoppingError));
+});
+
+test('a failed Response that a function returns fails the attempt, and is never a 410', async () => {
+  const run = (response: Response) =>
+    createExecutor(
+      () => response,
+      () => {},
+    )(JOB, new Cancellation());
+  for (const [returned, expected] of [
+    [200, 204],
+    [500, 500],
+    [429, 500],
+    [404, 422],
+    [410, 422],
+    [302, 422],
+  ] as const)
+    assert.equal((await run(new Response('', { status: returned }))).status, expected, `${returned}`);
+  assert.equal((await run(Response.error())).status, 500);
+  for (const [seconds, delayMs] of [
+    ['7', 7_000],
+    ['9999999', 86_400_000],
+  ] as const)
+    assert.equal(
+      (await run(new Response('', { status: 429, headers: { 'retry-after': seconds } }))).retryAfterMs,
+      delayMs,
+    );
 });

@@ -17,9 +17,9 @@ import {
 import { enumSchema } from '../requests/task-schema.ts';
 import { type BodyOf, serializeAs } from './checked-json.ts';
 import { type JobIdentity, toJobIdentity } from './job-summary.ts';
-import { type JsonText, optionalRawJson } from './raw-json.ts';
+import type { JsonText } from './raw-json.ts';
 import { executionSchema, taskReferenceSchema } from './schemas.ts';
-import { toTimestamp } from './task-json.ts';
+import { toResultJson, toTimestamp } from './task-json.ts';
 
 const errorSchema = closedObject({
   type: nullable('string', 'The class of the error that the handler threw.'),
@@ -50,6 +50,7 @@ export const jobViewSchema = closedObject({
     ),
   ),
   result: executionSchema.properties.result,
+  result_error: executionSchema.properties.result_error,
   error: nullableObject(
     errorSchema,
     'The error of the last failed attempt, or why the job never ran. Null after a success.',
@@ -80,7 +81,7 @@ export function serializeJob(job: JobView): JsonText<JsonOf<typeof jobViewSchema
     message: word?.message ?? null,
     attempt: execution === undefined ? 0 : countUsedAttempts(execution),
     interruptions: interruptions === 0 ? undefined : interruptions,
-    result: optionalRawJson(execution?.output),
+    ...(execution && toResultJson(execution)),
     error: state === 'succeeded' ? null : describeFailure(job),
     created_at: toTimestamp(task.createdAtMs),
     started_at: toTimestamp(first?.startedAtMs ?? first?.claimedAtMs ?? null),

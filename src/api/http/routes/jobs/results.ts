@@ -7,9 +7,9 @@ import { enumSchema } from '../../requests/task-schema.ts';
 import { buildWaitParameter, parseWaitMs, waitUntil } from '../../requests/wait-parameter.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
-import { type JsonText, optionalRawJson, RawJson, serializeJson } from '../../responses/raw-json.ts';
+import { type JsonText, RawJson, serializeJson } from '../../responses/raw-json.ts';
 import { executionSchema, taskReferenceSchema } from '../../responses/schemas.ts';
-import { toExecutionJson, toTaskReference } from '../../responses/task-json.ts';
+import { toExecutionJson, toResultJson, toTaskReference } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
 
 const JOBS_MAX = 2_000;
@@ -43,6 +43,7 @@ const itemSchema = closedObject({
     '`failed` includes cancelled and skipped jobs, and `not_found` those that retention has deleted or a restore has lost.',
   ),
   result: executionSchema.properties.result,
+  result_error: executionSchema.properties.result_error,
   task: Type.Optional(taskReferenceSchema),
   execution: Type.Optional(executionSchema),
   state: Type.Optional(enumSchema(['failed', 'cancelled', 'skipped'], 'How the job ended, if no run shows it.')),
@@ -141,8 +142,7 @@ export const awaitJobsRoute = defineRoute({
 function serializeItem(index: number, job: JobOutcome): string {
   const { outcome } = job;
   if (outcome === 'not_found') return serializeJson({ index, outcome } satisfies Item);
-  if (outcome === 'succeeded')
-    return serializeJson({ index, outcome, result: optionalRawJson(job.execution.output) } satisfies Item);
+  if (outcome === 'succeeded') return serializeJson({ index, outcome, ...toResultJson(job.execution) } satisfies Item);
   if ('state' in job)
     return serializeJson({ index, outcome, task: toTaskReference(job.task), state: job.state } satisfies Item);
   const execution = job.execution === null ? undefined : toExecutionJson(job.execution);

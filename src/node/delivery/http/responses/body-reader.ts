@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { RESULT_BYTES_MAX } from '../../../../lib/text/run-result.ts';
 import {
   type ExposedSecrets,
   redactResult,
@@ -6,7 +7,6 @@ import {
   SECRET_REFERENCE_PREFIX,
 } from '../../../../tasks/callbacks/redact-secrets.ts';
 import type { SuccessRule } from '../../../../tasks/fields/success-rule-field.ts';
-import { RESULT_BYTES_MAX } from '../../../../tasks/limits.ts';
 import { checkBody, type Rejection, rejectUnchecked, StreamCheck } from './body-check.ts';
 import { decodeBody } from './charset.ts';
 import type { CheckQueue } from './check-queue.ts';

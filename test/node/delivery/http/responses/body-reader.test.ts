@@ -6,6 +6,7 @@ import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'nod
 import fc from 'fast-check';
 import { systemClock } from '../../../../../src/lib/base/clock.ts';
 import { ok } from '../../../../../src/lib/base/result.ts';
+import { RESULT_BYTES_MAX } from '../../../../../src/lib/text/run-result.ts';
 import {
   BodyReader,
   BYTES_PER_MIB,
@@ -16,7 +17,6 @@ import { CheckQueue } from '../../../../../src/node/delivery/http/responses/chec
 import { buildFailureExcerpt } from '../../../../../src/node/delivery/http/responses/failure-excerpt.ts';
 import { type ExposedSecrets, formatSecretReference } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import type { SuccessRule } from '../../../../../src/tasks/fields/success-rule-field.ts';
-import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';
 import { GroupScenario } from '../../../../tasks/notifications/group-scenario.ts';
 import { draft, responseOutcome } from '../../../../tasks/scenario.ts';

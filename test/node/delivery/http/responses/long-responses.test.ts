@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { RESULT_BYTES_MAX } from '../../../../../src/lib/text/run-result.ts';
 import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
 import { SENDER_LIMITS } from '../../../../../src/node/delivery/http/limits.ts';
 import { createProbeRequest } from '../../../../../src/node/delivery/http/probe-request.ts';
-import { RESULT_BYTES_MAX } from '../../../../../src/tasks/limits.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startHttpTarget } from '../test-servers.ts';
 
