@@ -128,7 +128,7 @@ test('a keyed enqueue replaces a run that waits for its retry', async (t) => {
 
 for (const clock of [undefined, movableClock(START)]) {
   test(`cancel aborts the signal of a running job ${clock ? 'with' : 'without'} a movable clock`, async (t) => {
-    const node = await startNode(clock && { clock });
+    const node = await startNode({ dataDir: null, ...(clock && { clock }) });
     const started = Promise.withResolvers<void>();
     const aborted = Promise.withResolvers<unknown>();
     const slow = defineJob('slow', {

@@ -12,15 +12,11 @@ export function createExecutor(handler: Handler | RequestListener, onError: Erro
     // Nothing shows that a listener has ended: an Express app continues after its connection has closed.
     return async (job, cancellation) => ({ ...(await execute(job, cancellation)), interrupted: undefined });
   }
-  return catchHandlerErrors(createRunExecutor(handler as (run: ReceivedRun) => unknown), onError);
-}
-
-const createRunExecutor =
-  (handler: (run: ReceivedRun) => unknown): Executor =>
-  async (job, cancellation) => {
-    rejectFailedResponse(await handler(toReceivedRun(job, cancellation)));
+  return catchHandlerErrors(async (job, cancellation) => {
+    rejectFailedResponse(await (handler as (run: ReceivedRun) => unknown)(toReceivedRun(job, cancellation)));
     return { status: 204 };
-  };
+  }, onError);
+}
 
 const createFetchExecutor =
   (handler: Extract<Handler, { fetch: unknown }>): Executor =>

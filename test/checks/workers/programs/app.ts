@@ -50,7 +50,8 @@ const print = (event: object): unknown => writeSync(1, `${JSON.stringify(event)}
 
 let hasAborted = false;
 
-async function act({ id, attempt, signal, data }: JobRun<{ action: string; text: string }>): Promise<string> {
+async function act(run: JobRun<{ action: string; text: string }>): Promise<string> {
+  const { id, attempt, data } = run;
   const { action, text } = data;
   const isFinished = (): boolean => existsSync(`${id}-${attempt}`);
   // The test reacts to `start`, so the decision to snooze comes first.
@@ -61,12 +62,12 @@ async function act({ id, attempt, signal, data }: JobRun<{ action: string; text:
   if (action === 'give-up') throw new NonRetryableError('the order does not exist');
   if (action === 'retry-after') throw new RetryAfterError('10m');
   if (action === 'hang' && attempt === 1) await sleep(3_600_000);
-  while (action === 'hold' && !isFinished() && !signal.aborted) await sleep(50);
+  while (action === 'hold' && !isFinished() && !run.signal.aborted) await sleep(50);
   while (action === 'outlast' && !hasAborted) await sleep(50);
-  if (action === 'hold' && signal.aborted) {
+  if (action === 'hold' && run.signal.aborted) {
     print({ event: 'abort', id, attempt, text });
     hasAborted = true;
-    throw signal.reason;
+    throw run.signal.reason;
   }
   return text;
 }
