@@ -74,16 +74,18 @@ test('calendar set reads an iCalendar file that folds a line inside a character'
   assert.match(out, /Mariä: 2027-08-15/);
 });
 
-test('calendar set and apply warn once about text that could mean further days, even if nothing is written', async (t) => {
+test('calendar set and apply refuse text that could mean further days, also in a dry run', async (t) => {
   const { url } = await startInMemoryNode(t);
   const file = join(createTemporaryDirectory(t), 'days.json');
   const days = ['24 Dec 2038 (5 days)'];
   writeFileSync(file, JSON.stringify(days));
   const set = await runCliInProcess(['calendar', 'set', 'a', file, '--server', url]);
-  assert.match(set.err, /warning: 2038-12-24 in line 1 was read as one day/);
+  assert.match(set.err, /"5 days" in line 1 could mean days besides 2038-12-24/);
+  assert.notEqual(set.code, 0);
   writeFileSync(file, JSON.stringify({ calendars: [{ name: 'b', days }] }));
-  for (const flags of [['--dry-run'], [], []]) {
-    const { err } = await runCliInProcess(['apply', file, ...flags, '--server', url]);
-    assert.equal(err.match(/warning: calendar b: 2038-12-24 was read as one day/g)?.length, 1, err);
+  for (const flags of [['--dry-run'], []]) {
+    const { err, code } = await runCliInProcess(['apply', file, ...flags, '--server', url]);
+    assert.match(err, /could mean days besides 2038-12-24/);
+    assert.notEqual(code, 0);
   }
 });

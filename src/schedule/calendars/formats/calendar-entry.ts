@@ -17,8 +17,8 @@ export interface CalendarEntry extends EventTexts {
   readonly days: readonly DaySpan[];
   /** Why the event cannot be read. The upload is rejected unless the event is omitted. */
   readonly problem?: string;
-  /** Set if the line has text that could mean further days. */
-  readonly warning?: string | undefined;
+  /** Why the line could mean other days. The upload is rejected unless the line is omitted, or its days are dropped. */
+  readonly ambiguity?: string | undefined;
 }
 
 export interface ParsedEntries {

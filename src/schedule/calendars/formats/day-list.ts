@@ -155,15 +155,15 @@ export function parseLine(
   const after = line.slice(end);
   if (throughDay > fromDay && MIDNIGHT_CELL.test(after) && !after.includes(':59'))
     return refuseCalendar(describeMidnightEnd(location));
-  const warning = checkRemainder(
+  const ambiguity = checkRemainder(
     { before, after, dates: days.map(formatEpochDay), allowsDatesInLabels: true, durationColumn },
     location,
   );
-  if (!warning.ok) return warning;
+  if (!ambiguity.ok) return ambiguity;
   const [, comment = ''] = /\s#(.*)$/s.exec(rawLine) ?? [];
   const labels = `${before.replace(/"$/, '')}\n${after.replace(/^"/, '')}`;
   const entry = toEntry({ fromDay, throughDay }, labels.slice(0, LABELS_CHARS_MAX), comment.trim(), nameCell);
-  return ok({ ...entry, warning: warning.value });
+  return ok({ ...entry, ambiguity: ambiguity.value });
 }
 
 /** Cells that tables put before the name: a row number, a year or a weekday. */

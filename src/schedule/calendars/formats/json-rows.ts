@@ -33,10 +33,10 @@ const toCell = (value: unknown): string =>
     .replaceAll('"', '""')}"`;
 
 /** An event of FullCalendar needs no `allDay`, but other lists have a `title` too. */
-function warnOfExclusiveEnd({ days }: CalendarEntry, row: JsonRow | undefined): string | undefined {
+function describeExclusiveEnd({ days }: CalendarEntry, row: JsonRow | undefined): string | undefined {
   const isRange = days.some(({ fromDay, throughDay }) => throughDay > fromDay);
   if (!isRange || !row?.fields.has('title') || !row.fields.get('end')) return undefined;
-  return `"end" in ${row.location} was included, but FullCalendar excludes it: set it to the last day, and rename "title" to "name"`;
+  return `"end" in ${row.location} may be exclusive, as in FullCalendar: set it to the last day off, and rename "title" to "name"`;
 }
 
 /** Reads objects as the rows of a table, whose columns are their field names. */
@@ -69,7 +69,7 @@ export function parseJsonRows(objects: readonly JsonRow[], order: DateOrder | nu
   if (!parsed.ok) return refuseCalendar(unmask(parsed.error.message));
   const entries = parsed.value.entries.map((entry, index) => ({
     ...entry,
-    warning: warnOfExclusiveEnd(entry, objects[index]) ?? entry.warning,
+    ambiguity: describeExclusiveEnd(entry, objects[index]) ?? entry.ambiguity,
     name: unmask(entry.name),
     categories: entry.categories.map(unmask),
   }));

@@ -39,8 +39,11 @@ export function parseCalendar(
   const garbledAt = text.indexOf('\uFFFD');
   if (garbledAt < 0 || text.includes('\0')) return result;
   const line = text.slice(0, garbledAt).split('\n').length;
-  const warning = `line ${line} is not UTF-8, so names are garbled and a marked workday can become a day off: save the file as UTF-8, or set its encoding (such as gbk, windows-1251 or shift_jis) with --encoding or the charset of Content-Type`;
+  const warning = `line ${line} is not UTF-8, so its text is garbled: save the file as UTF-8, or set its encoding (such as gbk, windows-1251 or shift_jis) with --encoding or the charset of Content-Type`;
   if (!result.ok) return refuseCalendar(`${result.error.message}; ${warning}`);
+  // A Western name loses single letters. Other scripts lose whole words, such as the label that marks a workday.
+  const hasPatterns = filters.include.length + filters.exclude.length > 0;
+  if (hasPatterns || text.includes('\uFFFD\uFFFD')) return refuseCalendar(warning);
   return ok({ ...result.value, warnings: [warning, ...result.value.warnings] });
 }
 

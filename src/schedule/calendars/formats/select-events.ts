@@ -14,14 +14,12 @@ export interface EventFilters {
 }
 
 export interface SelectedCalendar extends CalendarContent {
-  /** One sentence for each pattern that matches no event, and for each line that could mean further days. */
+  /** One sentence for each pattern that matches no event. */
   readonly warnings: readonly string[];
 }
 
 /** If the names exceed the stored size, the last kind is truncated first. */
 const KIND_ORDER: readonly CalendarEvent['kind'][] = ['workday', 'day_off', 'omitted'];
-
-const LINE_WARNINGS_MAX = 10;
 
 const findMatches = (patterns: readonly string[], text: string): readonly string[] =>
   patterns.filter((pattern) => text.includes(normalizeLabel(pattern)));
@@ -49,12 +47,10 @@ export function selectEvents(
 ): CalendarResult<SelectedCalendar> {
   const groups = new Map<string, CalendarEvent & { readonly days: DaySpan[] }>();
   const problems: string[] = [];
-  const warnings: string[] = [];
   for (const entry of entries) {
     const marker = applyFilters(entry, filters);
-    if (entry.problem !== undefined && marker?.kind !== 'omitted') problems.push(entry.problem);
-    if (entry.warning !== undefined && marker?.kind !== 'omitted' && entry.days.length > 0)
-      warnings.push(entry.warning);
+    const problem = entry.problem ?? (entry.days.length > 0 ? entry.ambiguity : undefined);
+    if (problem !== undefined && marker?.kind !== 'omitted') problems.push(problem);
     const name = entry.name.slice(0, CALENDAR_EVENT_TEXT_CHARS_MAX).toWellFormed();
     const key = JSON.stringify([name, marker]);
     const group = groups.get(key) ?? { name, ...(marker ?? { kind: 'day_off' as const }), days: [] };
@@ -68,13 +64,11 @@ export function selectEvents(
   const events = all
     .filter(({ name, kind, days }) => days.length > 0 && (name !== '' || kind === 'omitted'))
     .sort(compareEvents);
-  const unlisted = warnings.splice(LINE_WARNINGS_MAX).length;
-  if (unlisted > 0) warnings.push(`and ${unlisted} more with text that could mean further days`);
   return ok({
     daysOff: daysOf('day_off'),
     workdays: daysOf('workday'),
     events,
-    warnings: [...warnings, ...findUnusedPatterns(entries, filters)],
+    warnings: findUnusedPatterns(entries, filters),
   });
 }
 

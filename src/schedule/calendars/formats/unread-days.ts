@@ -5,7 +5,7 @@ import { type CalendarResult, refuseCalendar, truncateForMessage } from './calen
 import { MONTH_WORDS, RANGE_MARK, WEEKDAY } from './date-words.ts';
 
 /**
- * Checks the text around a line's dates. A clear range or list is refused, and other possible days cause a warning.
+ * Checks the text around a line's dates. A line that might name a further day is refused.
  * Every repetition is bounded, so a search takes linear time.
  */
 
@@ -166,7 +166,7 @@ function classifyNumbers({ 0: text, index, input }: RegExpExecArray, side: Side,
   return numbers.length > 1 && label !== '' && !line.allowsDatesInLabels ? 'day' : 'unclear';
 }
 
-/** Refuses a line that names a day besides its dates. The value is a warning if the line only might name one. */
+/** Refuses a line that names a day besides its dates. If it only might name one, the value is its `ambiguity`. */
 export function checkRemainder(line: LineRemainder, location: string): CalendarResult<string | undefined> {
   const texts = { before: line.before.slice(-CHECKED_CHARS_MAX), after: line.after.slice(0, CHECKED_CHARS_MAX) };
   const isOneDay = line.dates.length === 1;
@@ -187,8 +187,9 @@ export function checkRemainder(line: LineRemainder, location: string): CalendarR
   if (isOneDay && NAMED_END.test(texts.after))
     return refuseCalendar(`the range in ${location} does not end with a date: write it as 2027-12-24/2027-12-31`);
   if (unclear === undefined) return ok(undefined);
-  const reading = `${line.dates.join('/')} in ${location} was read as one ${isOneDay ? 'day' : 'range'}`;
-  return ok(`${reading}, but ${quote(unclear)} could mean further days: ${ADVICE}`);
+  return ok(
+    `${quote(unclear)} in ${location} could mean days besides ${line.dates.join('/')}: remove it, or ${ADVICE}`,
+  );
 }
 
 const ADVICE = 'write a range as 2027-12-24/2027-12-31, and begin a comment with #';

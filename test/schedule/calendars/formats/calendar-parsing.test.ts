@@ -57,6 +57,14 @@ describe('parsing calendars in JSON and list format', () => {
     assert.deepEqual(await read(Buffer.from(text, 'latin1')), BOTH);
   });
 
+  test('the calendar parser refuses garbled text that could hide a workday or a match of a pattern', () => {
+    const gbk = Buffer.concat([Buffer.from('2027-05-08 '), Buffer.from('b2b9b0e0', 'hex')]);
+    assert.match(JSON.stringify(parseCalendar(gbk, 0)), /"ok":false.*line 1 is not UTF-8/);
+    assert.ok(parseCalendar(gbk, 0, undefined, false, 'gbk').ok);
+    const latin1 = Buffer.from('2027-08-15 Mariä Himmelfahrt', 'latin1');
+    assert.equal(parseCalendar(latin1, 0, { include: [], exclude: ['mariä'] }).ok, false);
+  });
+
   test('the calendar parser drops days before last year', async () => {
     assert.deepEqual(await read('2024-12-20/2025-01-06\n2024-05-01\n2027-01-01'), [
       '2025-01-01/2025-01-06',

@@ -12,10 +12,15 @@ function read(text: string) {
   return { days: parsed.value.daysOff.map(formatDaySpan).join(), warnings };
 }
 
+function readRefusal(text: string): string {
+  const parsed = parse(text);
+  return parsed.ok ? '' : parsed.error.message;
+}
+
 for (const [text, days] of [
   ['24.12.2038;Heiligabend;1/2', '2038-12-24'],
-  ['7/5/2038,July 4 Holiday\n12/24/2038,Eve', '2038-07-05,2038-12-24'],
-  ['2038-12-24 - Dec 25 observed', '2038-12-24'],
+  ['7/5/2038 # July 4 Holiday\n12/24/2038,Eve', '2038-07-05,2038-12-24'],
+  ['2038-12-24 # Dec 25 observed', '2038-12-24'],
   ['2038-02-02 - 29 Tết', '2038-02-02'],
   ['2038-09-28 至聖先師誕辰', '2038-09-28'],
   ['2038-05-04 - 5·4 청년절', '2038-05-04'],
@@ -23,13 +28,15 @@ for (const [text, days] of [
   ['2038-12-06 - 14 Uhr', '2038-12-06'],
   ['[{"start":"2038-12-24","name":"Shutdown #2","end":"2038-12-31"}]', '2038-12-24/2038-12-31'],
   ['[{"start":"2038-12-24","end":null,"allDay":true}]', '2038-12-24'],
-  ['Eid Day 2, 5 May 2038', '2038-05-05'],
+  ['5 May 2038 # Eid Day 2', '2038-05-05'],
 ] as const)
   test(`${JSON.stringify(text)} is ${days}`, () => assert.equal(read(text).days, days));
 
 for (const text of [
   '24 Dec 2038 (5 days)',
   '24 Dec 2038 (eight days)',
+  '2038-12-24 - Dec 25 observed',
+  'Day 2, 24 Dec 2038',
   '24 Dec 2038 (fortnight)',
   'Winter Week - 23,24 Dec 2038',
   'Office;23,24 Dec 2038',
@@ -56,13 +63,10 @@ for (const text of [
   '["2038-12-24 (5 days)"]',
   '{"days": ["2038-12-24, 27"], "events": []}',
 ])
-  test(`${JSON.stringify(text)} is one day, with a warning`, () => {
-    const { days, warnings } = read(text);
-    assert.equal(days, '2038-12-24');
-    assert.match(warnings.join(), /^2038-12-24 in line \d was read as one day/);
-  });
+  test(`${JSON.stringify(text)} is refused, because it could mean further days`, () =>
+    assert.match(readRefusal(text), /^".+" in line \d could mean days besides 2038-12-24: /));
 
-test('ordinary labels, comments and dropped days cause no warning', () => {
+test('ordinary labels, comments and dropped days are accepted without a warning', () => {
   for (const text of [
     '2038-12-24 (1 day)',
     '2038-12-24 1/2 day',
@@ -78,9 +82,8 @@ test('ordinary labels, comments and dropped days cause no warning', () => {
     assert.deepEqual(read(text).warnings, [], text);
 });
 
-test('the number of warnings is bounded', () => {
-  const { warnings } = read('2038-12-24 (5 days)\n'.repeat(100));
-  assert.deepEqual(warnings.slice(10), ['and 90 more with text that could mean further days']);
+test('one refusal names the ambiguous lines, up to a limit', () => {
+  assert.match(readRefusal('2038-12-24 (5 days)\n'.repeat(100)), /in line 50 could mean [^(]*; and 50 more$/);
 });
 
 test('a list or a shortened range is refused, also after a label', () => {
@@ -143,18 +146,11 @@ for (const [text, message] of [
   ['[{\n"date": "2038-01-01"\n},\n{"date": "2038-02-30"}]', /^2038-02-30 in line 4 does not exist/],
   ['[{"name": "Eve"}, {"date": "2038-01-01"}]', /line 1 has no date/],
   ['[{"date": "2038-01-01", "is_holiday": true},\n{"date": "2038-01-06"}]', /line 2 has no "is_holiday"/],
+  [
+    '[{"title":"A","start":"2038-05-01"},\n{"title":"B","start":"2038-06-01","end":"2038-06-02"}]',
+    /line 2 may be exclusive/,
+  ],
   ['[{"start": {"date": "2038-01-01"}, "end": {"date": "2038-01-02"}}]', /more than one day/],
   ['[{"start": "2038-01-01"}, {"date": "2038-05-01", "end": "2038-05-03"}]', /more than one day/],
 ] as const)
-  test(`${JSON.stringify(text)} is refused`, () => {
-    const parsed = parse(text);
-    assert.match(parsed.ok ? '' : parsed.error.message, message);
-  });
-
-test('a range in the form of FullCalendar includes its end, with a warning', () => {
-  const { days, warnings } = read(
-    '[{"title":"A","start":"2038-05-01"},\n{"title":"B","start":"2038-06-01","end":"2038-06-02"}]',
-  );
-  assert.equal(days, '2038-05-01,2038-06-01/2038-06-02');
-  assert.match(warnings.join(), /^"end" in line 2 was included/);
-});
+  test(`${JSON.stringify(text)} is refused`, () => assert.match(readRefusal(text), message));
