@@ -74,6 +74,10 @@ export interface StateMeta extends ClusterSettings {
   readonly shortenedHistory?: ShortenedHistory;
   /** A task has had `after`. Until then, nothing looks for links (U9). Since entry version 18. */
   readonly hasLinks?: true;
+  /** The last restore that may have lost runs. Only `store restore` writes it. Since store format 13. */
+  readonly restored?: { readonly atMs: number; readonly fromClusterId: string };
+  /** The calendars that `store rescue` could not save, until they are set again. Since store format 13. */
+  readonly lostCalendars?: readonly string[];
 }
 
 export interface StoppedHandler {

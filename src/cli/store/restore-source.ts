@@ -8,6 +8,7 @@ import { type BackupDestination, parseBackupNames, type StoredBackup } from '../
 import { createBackupDirectory } from '../../node/recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
 import { writeSparseFile } from '../../node/recovery/disk-access.ts';
+import { BACKUP_CLOCK_SKEW_MS_MAX } from '../../node/recovery/limits.ts';
 import { createTempDir } from '../../node/recovery/offline-commands.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -26,7 +27,7 @@ export async function withRestoreSource(
   source: string,
   settings: BucketSettings,
   { terminal, environment }: CommandContext,
-  restore: (file: string) => Promise<ExitCode>,
+  restore: (file: string, candidates?: readonly StoredBackup[]) => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const fail = (code: ExitCode, message: string): ExitCode => {
     terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(message)}`);
@@ -37,10 +38,11 @@ export async function withRestoreSource(
     return fail(EXIT_CODES.usage, 'the backup must be a path, or a URL such as s3://backups/xcron');
   if (location.kind === 'path') {
     if (statSync(source, { throwIfNoEntry: false })?.isDirectory() !== true) return restore(source);
-    const name = await selectNewest(createBackupDirectory(source), terminal);
-    if (!name.ok) return fail(EXIT_CODES.refused, name.error);
-    if (name.value === null) terminal.err(`xcron: ${escapeControlCharacters(source)} contains no scheduled backup`);
-    return restore(name.value === null ? source : join(source, name.value));
+    const ranked = await rankBackups(createBackupDirectory(source), terminal);
+    if (!ranked.ok) return fail(EXIT_CODES.refused, ranked.error);
+    const [newest] = ranked.value;
+    if (newest === undefined) terminal.err(`xcron: ${escapeControlCharacters(source)} contains no scheduled backup`);
+    return restore(newest === undefined ? source : join(source, newest.name), ranked.value);
   }
   const segments = location.key.split('/');
   const object = location.key.toLowerCase().endsWith('.backup') ? segments.pop() : undefined;
@@ -55,18 +57,19 @@ export async function withRestoreSource(
   const temporary = createTempDir(join(tmpdir(), 'xcron-restore-'));
   try {
     let file: string;
+    let ranked: Result<readonly StoredBackup[], string>;
     try {
-      const selected = object === undefined ? await selectNewest(bucket, terminal) : ok(object);
-      if (!selected.ok) return fail(EXIT_CODES.refused, selected.error);
-      const name = selected.value;
-      if (name === null) return fail(EXIT_CODES.refused, `${source} contains no scheduled backup`);
+      ranked = object === undefined ? await rankBackups(bucket, terminal) : ok([]);
+      if (!ranked.ok) return fail(EXIT_CODES.refused, ranked.error);
+      const name = object ?? ranked.value[0]?.name;
+      if (name === undefined) return fail(EXIT_CODES.refused, `${source} contains no scheduled backup`);
       file = join(temporary.path, name);
       await writeSparseFile(file, bucket.read(name, NEVER_ABORTED));
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       return fail(EXIT_CODES.refused, `${source} could not be downloaded: ${reason}`);
     }
-    return await restore(file);
+    return await restore(file, ranked.value);
   } finally {
     temporary.remove();
   }
@@ -85,25 +88,31 @@ function findConcurrentClusters(newestFirst: readonly StoredBackup[]): readonly 
 }
 
 /**
- * Returns the name of the newest backup, and prints the alternatives in case it is corrupt or the wrong one. It refuses
- * to choose between lineages, or between clusters that ran at the same time. Where a lineage is unknown, it refuses a
- * backup much smaller than another cluster's.
+ * Returns the backups, newest first, and prints the alternatives to the first. It refuses to choose between lineages,
+ * between clusters that ran at the same time, or by a time in the future.
  */
-async function selectNewest(
+async function rankBackups(
   destination: BackupDestination,
   terminal: Terminal,
-): Promise<Result<string | null, string>> {
+): Promise<Result<readonly StoredBackup[], string>> {
   const all = parseBackupNames(await destination.list(NEVER_ABORTED));
   const [newest, ...older] = all;
-  if (newest === undefined) return ok(null);
+  if (newest === undefined) return ok(all);
   const format = (label: string, name: string): string =>
     `${label}: ${escapeControlCharacters(destination.locate(name))}`;
-  if (new Set(all.flatMap(({ lineage }) => lineage ?? [])).size > 1) {
-    for (const { lineage, clusterId, name } of firstOfEach(all, (one) => one.lineage ?? one.clusterId)) {
-      const origin = lineage === undefined ? `cluster ${clusterId}` : `lineage ${lineage}`;
-      terminal.err(format(`The newest of ${origin} (${await destination.size(name, NEVER_ABORTED)} bytes)`, name));
-    }
+  const lineages = firstOfEach(all, (one) => one.lineage);
+  if (lineages.length > 1) {
+    for (const { lineage, name } of lineages)
+      terminal.err(
+        format(`The newest of lineage ${lineage} (${await destination.size(name, NEVER_ABORTED)} bytes)`, name),
+      );
     return refused('these backups come from unrelated clusters. Pass the full URL or path of the backup to restore');
+  }
+  const firstPast = all.findIndex(({ madeAtMs }) => madeAtMs <= Date.now() + BACKUP_CLOCK_SKEW_MS_MAX);
+  if (firstPast !== 0) {
+    terminal.err(format('Dated in the future', newest.name));
+    if (all[firstPast]) terminal.err(format('The newest from the past', all[firstPast].name));
+    return refused('a clock is or was wrong. Pass the full URL or path of the backup to restore');
   }
   const concurrent = findConcurrentClusters(all);
   if (concurrent.length > 1) {
@@ -113,21 +122,8 @@ async function selectNewest(
         'Pass the full URL or path of the backup to restore',
     );
   }
-  const alternatives = firstOfEach(older, (one) => one.clusterId);
-  const newestBytes = await destination.size(newest.name, NEVER_ABORTED);
-  for (const other of alternatives.filter(({ clusterId }) => clusterId !== newest.clusterId)) {
-    if (other.lineage !== undefined && other.lineage === newest.lineage) continue;
-    const otherBytes = await destination.size(other.name, NEVER_ABORTED);
-    if (newestBytes >= otherBytes / 2) continue;
-    terminal.err(format(`The newest backup (${newestBytes} bytes)`, newest.name));
-    terminal.err(format(`The newest of another cluster (${otherBytes} bytes)`, other.name));
-    return refused(
-      'the newest backup is less than half the size of the other, so it may come from an empty replacement node. ' +
-        'Pass the full URL or path of the backup to restore',
-    );
-  }
   terminal.out(format('Restoring the newest backup', newest.name));
-  for (const { clusterId, name } of alternatives.slice(0, OTHER_CLUSTERS_SHOWN_MAX))
+  for (const { clusterId, name } of firstOfEach(older, (one) => one.clusterId).slice(0, OTHER_CLUSTERS_SHOWN_MAX))
     terminal.out(format(clusterId === newest.clusterId ? 'The one before it' : 'The newest of another cluster', name));
-  return ok(newest.name);
+  return ok(all);
 }

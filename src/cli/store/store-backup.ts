@@ -4,6 +4,7 @@ import {
   backupStore,
   type ForceNewClusterResult,
   forceNewCluster,
+  type RestoreOptions,
   restoreStore,
 } from '../../node/recovery/offline-commands.ts';
 import { type NodeId, SENDER_NODE } from '../../raft/types.ts';
@@ -46,12 +47,12 @@ export async function runBackup(
 export interface RestoreFlags extends StoreFlags {
   readonly nodeId?: string;
   readonly paused?: true;
+  readonly nothingRanSinceBackup?: true;
 }
 
-interface RestoreTarget {
+interface RestoreTarget extends RestoreOptions {
   readonly dataDir: string;
   readonly nodeId: string;
-  readonly isPaused: boolean;
 }
 
 const RESTORE_SETTINGS = [
@@ -74,9 +75,12 @@ export async function runRestore(source: string, flags: RestoreFlags, context: C
   const { dataDir = SETTINGS.dataDir.fallback, nodeId = SETTINGS.nodeId.fallback } = settings;
   if (settings.role === SENDER_NODE && flags.nodeId === undefined)
     return printNothingChanged(terminal, `${nodeId} is a sender node: restore with the settings of a voter`);
-  const target = { dataDir, nodeId, isPaused: flags.paused === true };
+  const lostRunsUntilMs = flags.nothingRanSinceBackup ? undefined : Date.now();
+  const target = { dataDir, nodeId, isPaused: flags.paused === true, lostRunsUntilMs };
   const code = await handleStorageErrors(terminal, undefined, () =>
-    withRestoreSource(source, settings, context, (file) => restoreFile(file, target, terminal)),
+    withRestoreSource(source, settings, context, (file, candidates) =>
+      restoreFile(file, { ...target, candidates }, terminal),
+    ),
   );
   if (code !== EXIT_CODES.done) return code;
   if (settings.nodeId === undefined) {
@@ -90,10 +94,10 @@ export async function runRestore(source: string, flags: RestoreFlags, context: C
 
 async function restoreFile(
   file: string,
-  { dataDir, nodeId, isPaused }: RestoreTarget,
+  { dataDir, nodeId, ...options }: RestoreTarget,
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const result = await restoreStore(file, dataDir, nodeId as NodeId, { isPaused });
+  const result = await restoreStore(file, dataDir, nodeId as NodeId, options);
   if (!result.ok) return printNothingChanged(terminal, result.error);
   const { backup: from, identity, tokens } = result.value;
   terminal.out(
@@ -102,10 +106,9 @@ async function restoreFile(
   terminal.out(
     `Its state is that of cluster ${from.clusterId} at entry ${from.index}, backed up ${new Date(from.madeAtMs).toISOString()}.`,
   );
-  terminal.out(
-    'Callbacks that were in flight at that time are reclaimed at the first start, and sent again if their task allows it.',
-  );
-  if (isPaused) {
+  if (options.lostRunsUntilMs !== undefined)
+    terminal.out('Runs since then can be sent again. Those with at_most_once delivery end as unknown instead.');
+  if (options.isPaused) {
     terminal.out(
       'All scheduling is paused, so the node sends no callbacks. "xcron cluster resume" resumes scheduling, and the node then calls the real targets.',
     );

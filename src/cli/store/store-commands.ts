@@ -92,6 +92,7 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .addOption(config)
     .option('--node-id <ID>', `name of the node (default: from its settings, or ${SETTINGS.nodeId.fallback})`)
     .option('--paused', 'send no callbacks until "xcron cluster resume", to test a restore')
+    .option('--nothing-ran-since-backup', 'for a planned move: overdue at_most_once runs are sent')
     .addOption(
       new Option('--backup-s3-endpoint <URL>', SETTINGS.backupS3Endpoint.help).env(toEnvVarName('backupS3Endpoint')),
     )

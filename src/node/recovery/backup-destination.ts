@@ -41,15 +41,14 @@ export interface BackupDestination {
 export interface StoredBackup {
   readonly name: string;
   readonly madeAtMs: number;
-  /** Absent in backups of earlier releases, whose restores began a new lineage. */
-  readonly lineage: string | undefined;
+  readonly lineage: string;
   readonly clusterId: string;
   /** The start of the file's SHA-256, in hex. */
   readonly checksum: string;
 }
 
 export const BACKUP_NAME_PREFIX = 'xcron-';
-const BACKUP_NAME = /^xcron-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-(?:(\w+)-)?(\w+)-([0-9a-f]{16})\.backup$/;
+const BACKUP_NAME = /^xcron-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-(?:\w+-)?(\w+)-([0-9a-f]{16})\.backup$/;
 
 export function nameBackup(clusterId: string, madeAtMs: number, sha256: string): StoredBackup {
   const checksum = sha256.slice(0, 16);
@@ -63,8 +62,9 @@ export function nameBackup(clusterId: string, madeAtMs: number, sha256: string):
 export function parseBackupNames(names: readonly string[]): readonly StoredBackup[] {
   return names
     .flatMap((name) => {
-      const [, hour, minute, second, lineage, clusterId = '', checksum = ''] = BACKUP_NAME.exec(name) ?? [];
+      const [, hour, minute, second, clusterId = '', checksum = ''] = BACKUP_NAME.exec(name) ?? [];
       const madeAtMs = Date.parse(`${hour}:${minute}:${second}`);
+      const lineage = lineageOf(clusterId);
       return clusterId === '' || Number.isNaN(madeAtMs) ? [] : [{ name, madeAtMs, lineage, clusterId, checksum }];
     })
     .sort((a, b) => b.madeAtMs - a.madeAtMs);

@@ -7,7 +7,7 @@ export type { StorageRefused } from '../../store/log/log-store.ts';
 export { verifyBackup } from '../../store/repair/backup-file.ts';
 export { type ForceNewClusterResult, forceNewCluster } from '../../store/repair/force-new-cluster.ts';
 export { checkStore, type StoreCorruption, type StoreReport } from '../../store/repair/store-check.ts';
-export { restoreStore } from '../../store/repair/store-restore.ts';
+export { type RestoreOptions, restoreStore } from '../../store/repair/store-restore.ts';
 export { type FeasibleTruncationPlan, truncateStore } from '../../store/repair/store-truncate.ts';
 export type { TruncationPlan } from '../../store/repair/truncation-plan.ts';
 export { detectSqliteVersion } from '../../store/sqlite-support.ts';

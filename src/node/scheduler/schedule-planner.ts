@@ -1,6 +1,6 @@
 import { memoizeLast } from '../../lib/base/memoize-last.ts';
 import { ok } from '../../lib/base/result.ts';
-import { inlineCalendars, listMissingCalendars } from '../../schedule/calendars/calendars.ts';
+import { inlineCalendars, listMissingCalendars, stripCalendarNamespace } from '../../schedule/calendars/calendars.ts';
 import { findScheduleDaysOffEndMs, latestFireMs, nextFireMs, remapJitteredFireMs } from '../../schedule/next-fire.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import {
@@ -94,6 +94,7 @@ const NO_CALENDARS: Calendars = {};
 export function createCalendarPlanner(
   planner: SchedulePlanner,
   getCalendars: () => Calendars | undefined,
+  getLostCalendars?: () => readonly string[] | undefined,
 ): SchedulePlanner {
   const calendars = (): Calendars => getCalendars() ?? NO_CALENDARS;
   const resolveCalendars = (schedule: Schedule): Schedule => inlineCalendars(schedule, calendars());
@@ -117,6 +118,11 @@ export function createCalendarPlanner(
     gapDelayMs: planner.gapDelayMs,
     deferToWorkdayMs: (schedule, atMs) => planner.deferToWorkdayMs(resolveCalendars(schedule), atMs),
     resolveCalendars,
-    listMissingCalendars: (schedule) => listMissingCalendars(schedule, calendars()),
+    listMissingCalendars(schedule) {
+      // A global calendar does not replace the lost one of a namespace.
+      const named = schedule.kind === 'once' ? [] : (schedule.within?.except?.calendars ?? []);
+      const lost = getLostCalendars?.()?.find((name) => named.includes(name) && !Object.hasOwn(calendars(), name));
+      return lost === undefined ? listMissingCalendars(schedule, calendars()) : [stripCalendarNamespace(lost)];
+    },
   };
 }

@@ -16,6 +16,7 @@ import { enableWalInHeader } from '../state/projection-copy.ts';
 import { readStateFileMetadata } from '../state/projection-file.ts';
 import { formatHash, hashRow, sumHashes } from '../state/rows/entity-hash.ts';
 import { decodeMeta, encodeMeta } from '../state/rows/rows.ts';
+import { STORE_FORMAT_VERSION } from '../store-format.ts';
 import { groupPaths } from '../store-layout.ts';
 import { type BackupRecord, removeBackupRecord, verifyBackup } from './backup-file.ts';
 
@@ -28,28 +29,45 @@ interface RestoreResult {
   readonly tokens: readonly string[];
 }
 
+export interface RestoreOptions {
+  /** The new cluster sends no callbacks until an operator resumes it. */
+  readonly isPaused?: boolean;
+  /** The time of the restore. Absent if nothing has run since the backup. */
+  readonly lostRunsUntilMs?: number | undefined;
+  /** The backups among which xcron has selected this one. */
+  readonly candidates?: readonly { readonly clusterId: string; readonly madeAtMs: number }[] | undefined;
+}
+
 /**
  * Implements `xcron store restore`: turns an empty directory into the only voter of a new cluster that starts with the
  * state of a backup. The instance id and cluster id are new, so that old members do not mistake the node for the old
  * one. An interrupted restore leaves the directory marked as incomplete, and no node starts in it. Throws
- * `StorageRefused` if the backup is corrupt. With `isPaused`, the new cluster sends no callbacks until an operator
- * resumes it.
+ * `StorageRefused` if the backup is corrupt.
  */
 export async function restoreStore(
   file: string,
   directory: string,
   nodeId: NodeId,
-  { isPaused = false }: { readonly isPaused?: boolean } = {},
+  { isPaused, lostRunsUntilMs, candidates = [] }: RestoreOptions = {},
 ): Promise<Result<RestoreResult, string>> {
   if (!existsSync(file)) return refused(`${file} does not exist`);
   if (existsSync(directory) && readdirSync(directory).length > 0)
     return refused(`${resolve(directory)} is not empty: a backup is restored into an empty directory only`);
   const backup = await verifyBackup(file);
+  const { meta } = readSnapshotMetadata(file);
+  const { restored } = meta;
+  if (candidates.some(({ clusterId, madeAtMs }) => clusterId === restored?.fromClusterId && madeAtMs > restored.atMs))
+    return refused(
+      `this backup comes from a copy of cluster ${restored?.fromClusterId} that ran beside it, such as the test of a restore. Pass the full URL or path of the backup to restore`,
+    );
+  const changes: Partial<StateMeta> = {
+    ...(isPaused && { schedulingPaused: true }),
+    ...(lostRunsUntilMs !== undefined && { restored: { atMs: lostRunsUntilMs, fromClusterId: backup.clusterId } }),
+  };
   makeDirectoryDurably(directory);
   const lock = lockDirectory(directory);
   try {
-    const { meta } = readSnapshotMetadata(file);
-    const identity = await populateDirectory(directory, nodeId, file, { backup, meta, isPaused });
+    const identity = await populateDirectory(directory, nodeId, file, backup, meta, changes);
     return ok({ backup, identity, tokens: Object.keys(meta.tokens ?? {}) });
   } finally {
     lock.release();
@@ -60,7 +78,9 @@ async function populateDirectory(
   directory: string,
   nodeId: NodeId,
   file: string,
-  { backup, meta, isPaused }: { readonly backup: BackupRecord; readonly meta: StateMeta; readonly isPaused: boolean },
+  backup: BackupRecord,
+  meta: StateMeta,
+  changes: Partial<StateMeta>,
 ): Promise<NodeIdentity> {
   const paths = groupPaths(directory);
   // Claims in the state identify their sender by node and incarnation. The new incarnation is higher than all old ones,
@@ -72,12 +92,13 @@ async function populateDirectory(
     instance: generateRandomId() as InstanceId,
     incarnation: Math.max(0, ...incarnations) as Incarnation,
   });
-  const { format } = backup;
+  // An older version would drop `restored`, and send the runs again.
+  const format = changes.restored === undefined ? backup.format : STORE_FORMAT_VERSION;
   writeIdentity(directory, { format, ...identity, logCreated: false, restoring: true });
 
   makeDirectoryDurably(paths.directory);
   await copySparseFile(file, paths.state);
-  if (isPaused) pauseScheduling(paths.state);
+  if (Object.keys(changes).length > 0) changeMeta(paths.state, changes);
   const configuration: Configuration = {
     members: [{ nodeId, instance: identity.instance, kind: 'voter' }],
     ...(backup.configuration?.featureLevel === undefined ? {} : { featureLevel: backup.configuration.featureLevel }),
@@ -95,12 +116,11 @@ async function populateDirectory(
   return identity;
 }
 
-/** Pauses all scheduling in the state file of a stopped node, as `xcron cluster pause` does for a running one. */
-function pauseScheduling(file: string): void {
+function changeMeta(file: string, changes: Partial<StateMeta>): void {
   const database = new Database(file, { fileMustExist: true });
   try {
     const state = readStateFileMetadata(database, file);
-    const meta = encodeMeta({ ...decodeMeta(state.meta), schedulingPaused: true });
+    const meta = encodeMeta({ ...decodeMeta(state.meta), ...changes });
     const hash = sumHashes(state.hash - hashRow('meta', '', state.meta), hashRow('meta', '', meta));
     // `writeStateFileMetadata` would also mark the derived tables as valid, although an older backup may lack them.
     const update = database.prepare('UPDATE meta SET value = ? WHERE name = ?');

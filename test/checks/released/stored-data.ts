@@ -55,7 +55,14 @@ export async function checkStoredData(
   assert.equal(saved.code, 0, saved.output);
 
   const hash = await assertReplays(upgraded);
-  const loaded = await runCliInProcess(['store', 'restore', backup, '--data-dir', restored.node.dataDirectory]);
+  const loaded = await runCliInProcess([
+    'store',
+    'restore',
+    backup,
+    '--nothing-ran-since-backup',
+    '--data-dir',
+    restored.node.dataDirectory,
+  ]);
   assert.equal(loaded.code, 0, loaded.err);
   assert.equal((await recomputeStateHash(groupPaths(restored.node.dataDirectory).state)).recorded, hash);
 

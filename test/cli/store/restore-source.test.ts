@@ -67,6 +67,22 @@ test('no file is chosen from a directory without a scheduled backup', async (t) 
   assert.deepEqual((await restore(directory)).files, [directory]);
 });
 
+test('a restore asks for the backup if the newest name lies in the future', async (t) => {
+  const { restore } = await setUp(t);
+  const directory = createTemporaryDirectory(t);
+  const store = (aheadMs: number): string => {
+    const { name } = nameBackup('a'.repeat(24), Date.now() + aheadMs, '0'.repeat(64));
+    writeFileSync(join(directory, name), 'state');
+    return name;
+  };
+  const skewed = store(30_000);
+  assert.deepEqual((await restore(directory)).files, [join(directory, skewed)]);
+  const future = store(86_400_000);
+  const { code, err, files } = await restore(directory);
+  assert.deepEqual([code, files, err.match(/xcron-\d\S+\.backup/g)], [EXIT_CODES.refused, [], [future, skewed]]);
+  assert.equal((await restore(join(directory, future))).code, EXIT_CODES.done);
+});
+
 /** Each letter is a backup of one cluster, oldest first: production, a drill, or the replacement of production. */
 for (const [title, history, choices] of [
   ['a drill stored the newest one', 'ppdpd', 'dp'],

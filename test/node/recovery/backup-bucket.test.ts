@@ -240,40 +240,6 @@ const nameCurrentBackup = (clusterId: string, atMs: number): string => nameBacku
 const nameEarlierBackup = (clusterId: string, atMs: number): string =>
   nameCurrentBackup(clusterId, atMs).replace(/Z-\w+-/, 'Z-');
 
-for (const [title, olderBytes, isRefused] of [
-  ['less than half the size of another cluster', [['lost', 201]], true],
-  [
-    'as small as several other replacement nodes',
-    [...[...'abcd'].map((id) => [id, 100] as const), ['lost', 201]],
-    true,
-  ],
-  [
-    'half the size of another cluster',
-    [
-      ['lost', 200],
-      ['lost', 900],
-    ],
-    false,
-  ],
-  ['much smaller than the one before it', [['own', 900]], false],
-] as const) {
-  test(`a restore ${isRefused ? 'refuses' : 'selects'} a newest backup that is ${title}`, async (t) => {
-    const server = await startMockBucket(t);
-    const directory = createTemporaryDirectory(t);
-    for (const [age, [clusterId, bytes]] of [['own', 100] as const, ...olderBytes].entries()) {
-      const name = nameEarlierBackup(clusterId, 1_000 - age);
-      server.objects.set(`p/${name}`, Buffer.alloc(bytes));
-      writeFileSync(join(directory, name), Buffer.alloc(bytes));
-    }
-    for (const source of ['s3://backups/p', directory]) {
-      const flags = ['--data-dir', join(directory, 'data'), '--backup-s3-endpoint', server.url];
-      const { out, err } = await runCliInProcess(['store', 'restore', source, ...flags], CREDENTIALS);
-      assert.equal(/Restoring the newest backup: \S+-own-/.test(out), !isRefused, out + err);
-      assert.equal(/\(100 bytes\): \S+-own-.*\(201 bytes\): \S+-lost-.*nothing was changed/s.test(err), isRefused, err);
-    }
-  });
-}
-
 const ROOT = 'a'.repeat(24);
 const CHILD = 'b'.repeat(12) + 'a'.repeat(12);
 const STRANGER = 'c'.repeat(24);
@@ -281,12 +247,12 @@ const ANCIENT = 'd'.repeat(24);
 
 for (const [title, older, expected] of [
   ['a much larger ancestor', { [nameCurrentBackup(ROOT, 2)]: 900 }, /Restoring the newest backup: \S+-b{12}a{12}-/],
-  ['a similar backup of an earlier release', { [nameEarlierBackup(ANCIENT, 2)]: 200 }, /Restoring the newest/],
-  ['a much larger backup of an earlier release', { [nameEarlierBackup(ANCIENT, 2)]: 201 }, /less than half the size/],
+  ['its ancestor from an earlier release', { [nameEarlierBackup(ROOT, 2)]: 900 }, /Restoring the newest/],
+  ['another cluster from an earlier release', { [nameEarlierBackup(ANCIENT, 2)]: 100 }, /unrelated clusters/],
   [
     'an unrelated cluster, however old and small',
     { [nameCurrentBackup(ROOT, 3)]: 1, [nameCurrentBackup(STRANGER, 2)]: 1, [nameEarlierBackup(ANCIENT, 1)]: 1 },
-    /^.*lineage a{12} \(100 bytes\).*\n.*lineage c{12} .*\n.*cluster d{24} .*\n.*nothing was changed: .* unrelated/,
+    /^.*lineage a{12} \(100 bytes\).*\n.*lineage c{12} .*\n.*lineage d{12} .*\n.*nothing was changed: .* unrelated/,
   ],
 ] as const) {
   test(`a restore from a prefix that also has ${title}`, async (t) => {

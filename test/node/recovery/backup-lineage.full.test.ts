@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pino } from 'pino';
@@ -57,6 +57,19 @@ test('a replacement node backs up no notifications, and its other backups make a
   assert.equal(code, 1);
   assert.ok(err.includes(lost) && err.includes(replacement), err);
   assert.equal((await restore(lost, 'restored')).code, 0);
+});
+
+test('a restore asks for the backup if the newest is from a copy that ran beside its original', async (t) => {
+  const { at, backUp, restore, listBackups } = createInstallation(t);
+  await backUp('production', createTask);
+  await restore('backups', 'drill');
+  rmSync(at(listBackups()[0] ?? ''));
+  await backUp('production');
+  await backUp('drill');
+  const [production = '', drill = ''] = listBackups();
+  const { code, out, err } = await restore('backups', 'restored');
+  assert.deepEqual([code, out.includes(production), /the test of a restore/.test(err)], [1, true, true], out + err);
+  assert.equal((await restore(drill, 'restored')).code, 0);
 });
 
 test('restores, a quorum-loss recovery and a rescue continue a lineage', async (t) => {

@@ -89,9 +89,11 @@ async function rescueInto(
     const safeguards = await applySafeguards(projection, result);
     const { index } = await projection.copyTo(join(workDir, BACKUP_FILE));
     const { term, configuration } = result;
+    const format = projection.entities.meta().lostCalendars === undefined ? origin.format : STORE_FORMAT_VERSION;
+    const clusterId = (isFile(from) ? opened[0]?.clusterId : undefined) ?? origin.clusterId;
     const record = addBackupRecord(
       join(workDir, BACKUP_FILE),
-      { ...origin, clusterId: (isFile(from) ? opened[0]?.clusterId : undefined) ?? origin.clusterId, madeAtMs: nowMs },
+      { ...origin, format, clusterId, madeAtMs: nowMs },
       { index, term, configuration },
     );
     return { ...result, ...safeguards, record, tasks };

@@ -19,10 +19,7 @@ export interface BlockedTask extends TaskIdAndName {
 
 export interface Safeguards {
   readonly stateLosses: readonly StateLoss[];
-  /**
-   * Tasks that are paused because a calendar or a limit of theirs is missing. If a namespace's calendar was lost and a
-   * global one has its name, a resumed task uses the global one, so upload the calendar first.
-   */
+  /** Tasks that are paused because a calendar or a limit of theirs is missing. */
   readonly blocked: readonly BlockedTask[];
   readonly rebuiltExpectations: number;
   /** Whether the rescue paused all scheduling, because an operator's pause may have been lost. */
@@ -63,8 +60,12 @@ export async function applySafeguards(projection: Projection, salvaged: SalvageR
   // Lost log entries alone cannot corrupt a token. They can hide a revocation, as the age of any backup can.
   const dropsTokens = found.some(({ kind, status }) => kind.name === 'tokens' && status === 'unverified');
   const { tokens, ...meta } = entities.meta();
+  const lost = stateLosses.flatMap(({ kind, status, names }) =>
+    kind.name === 'calendars' && status === 'lost' ? names : [],
+  );
   entities.putMeta({
     ...meta,
+    ...(lost.length > 0 && { lostCalendars: [...(meta.lostCalendars ?? []), ...lost] }),
     ...(tokens === undefined || dropsTokens ? {} : { tokens }),
     ...(hasPausedScheduling ? { schedulingPaused: true } : {}),
   });

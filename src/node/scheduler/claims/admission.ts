@@ -16,6 +16,7 @@ import {
   wasMissedInDowntime,
 } from '../../../tasks/runs/claim.ts';
 import { decidePolicies, type PolicyDecision } from '../../../tasks/runs/policies.ts';
+import { decideRestoredRun } from '../../../tasks/runs/restored-runs.ts';
 import type { CircuitBreaker } from '../breaker/circuit-breaker.ts';
 import type { TargetHealthTracker } from '../breaker/target-health.ts';
 import type { JobHold } from '../jobs/job-holds.ts';
@@ -50,6 +51,7 @@ export interface DueRun extends LoadedRun {
   readonly isTrial: boolean;
   /** When the jobs of its app were last resumed. */
   readonly resumedAtMs: number;
+  readonly restoredAtMs: number | undefined;
   /** The due time becomes a run that waits for upstream tasks. That needs neither its target nor a slot. */
   readonly opensRun: boolean;
   /** Only with `opensRun`. */
@@ -65,7 +67,7 @@ export interface AdmissionView {
   readonly workers: Pick<WorkerDirectory, 'isPolling'>;
   readonly running: Pick<RunningJobs, 'findBlockingHandler'>;
   readonly health: Pick<TargetHealthTracker, 'lastSuccessAtMs'>;
-  readonly uptime: Pick<UptimeTracker, 'graceSinceMs' | 'lastUpAtMs'>;
+  readonly uptime: Pick<UptimeTracker, 'graceSinceMs' | 'lastUpAtMs' | 'presentSinceMs'>;
   readonly hasTestClock: boolean;
   hasReportKey(): boolean;
   slotKeyOf(due: DueRun): TargetQueueKey;
@@ -166,6 +168,12 @@ function applyPolicies(due: DueRun, view: AdmissionView, context: EvaluationCont
   if (due.opensRun) {
     const opened = decideClaim(task, context);
     return opened.ok ? { kind: 'decide', decision: opened.value.decision } : { kind: 'wait-for-runs' };
+  }
+  if (due.restoredAtMs !== undefined && task.definition.delivery === 'at_most_once') {
+    // The restore came before this leader's election, even if it ran with a clock that was ahead.
+    const restoredAtMs = Math.min(due.restoredAtMs, view.uptime.presentSinceMs);
+    const ended = decideRestoredRun(task, due.execution, restoredAtMs, context);
+    if (ended !== null) return { ...ended, kind: 'decide' };
   }
   // The report key signs the tokens of `completion: report`, and the leases of workers that poll.
   const usesKey = task.definition.completion !== undefined || (app !== null && view.workers.isPolling(app));

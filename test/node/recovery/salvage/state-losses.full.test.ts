@@ -3,6 +3,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import Database from 'better-sqlite3';
+import { startNode } from '../../../../src/embedded/embedded.ts';
 import { toChecksummedJson } from '../../../../src/store/checksummed-json.ts';
 import { verifyBackup } from '../../../../src/store/repair/backup-file.ts';
 import { readSnapshotMetadata } from '../../../../src/store/snapshots/snapshot-reader.ts';
@@ -112,8 +113,19 @@ describe('store rescue after one bit has flipped in a backup', () => {
     await server.exited;
   });
 
-  test("does not replace a namespace's lost calendar with the global one of that name", async () => {
-    assert.deepEqual(listPaused((await rescueFlipped('2032-12-24')).file), ['newsletter']);
+  test("does not replace a namespace's lost calendar with the global one of that name", async (t) => {
+    const { file } = await rescueFlipped('2032-12-24');
+    assert.deepEqual(listPaused(file), ['newsletter']);
+    const dataDir = join(directory, 'restored-namespace');
+    assert.equal((await runCliInProcess(['store', 'restore', file, '--data-dir', dataDir])).code, 0);
+    const node = await startNode({ dataDir });
+    t.after(node.stop);
+    const xcron = (...args: string[]) => runCliInProcess([...args, '--namespace', 'mail', '--server', node.url]);
+    const taskId = readTasks(file).find(({ state }) => state === 'paused')?.taskId ?? assert.fail();
+    assert.match((await xcron('task', 'resume', taskId)).err, /xcron calendar set office FILE --namespace mail/);
+    writeFileSync(join(directory, 'mail.txt'), '2032-12-24\n');
+    assert.equal((await xcron('calendar', 'set', 'office', join(directory, 'mail.txt'))).code, 0);
+    assert.equal((await xcron('task', 'resume', taskId)).code, 0);
   });
 
   test('pauses a task whose limit is lost', async () => {

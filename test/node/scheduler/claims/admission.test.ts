@@ -20,13 +20,21 @@ function setUp(slotKey = key('http://a'), draft = {}) {
   const facts = { position, task, key: toUncheckedKey(slotKey), app: slotKey.app, hold: null, breaker: null };
   const decide = ({ due = {}, view = {}, lateMs = 0 } = {}) =>
     admit(
-      { ...facts, execution: undefined, isOnSchedule: false, isTrial: false, resumedAtMs: 0, ...due },
+      {
+        ...facts,
+        execution: undefined,
+        isOnSchedule: false,
+        isTrial: false,
+        resumedAtMs: 0,
+        restoredAtMs: undefined,
+        ...due,
+      },
       {
         ...pools,
         queues: { hasDue: () => false, hasWaitingRuns: () => false },
         workers: { isPolling: () => true },
         running: { findBlockingHandler: () => undefined },
-        uptime: { graceSinceMs: 0, lastUpAtMs: 0 },
+        uptime: { graceSinceMs: 0, lastUpAtMs: 0, presentSinceMs: 0 },
         hasReportKey: () => true,
         slotKeyOf: () => slotKey,
         ...view,
