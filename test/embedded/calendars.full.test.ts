@@ -64,10 +64,9 @@ test('correcting a calendar reactivates the tasks that its excluded days had end
   assert.equal((await client().resume({ key: 'paused' })).next_at, '2027-03-13T09:00:00.000Z');
   // The run of Monday the 15th now moves to Friday the 12th, three hours ago.
   await set('2027-03-15');
-  assert.equal((await client().get({ key: 'pay' }))?.next_at, '2027-04-15T09:00:00.000Z');
-  assert.match(await (await fetch(`${url()}/v1/missed`)).text(), /"key":"pay".*"from":"2027-03-12T09:00:00.000Z"/);
   await clock.advance('1h');
-  assert.equal(target.received.length, 0);
+  assert.equal((await client().get({ key: 'pay' }))?.next_at, '2027-04-15T09:00:00.000Z');
+  assert.equal(target.received.length, 1);
 });
 
 test('a run that was sent or skipped is not repeated when a calendar change moves it to another day', async (t) => {

@@ -22,6 +22,8 @@ async function runAgainst(t: TestContext, status: number, overlap: 'allow' | 're
 test('a replaced run that got 503 with Retry-After is missed', async (t) => {
   const { client, id } = await runAgainst(t, 503, 'replace', { 'retry-after': '600' });
   assert.equal((await Array.fromAsync(client.executions(id))).at(-1)?.counts_as, 'missed');
+  const reasons = (await Array.fromAsync(client.missed())).map(({ reason }) => reason);
+  assert.deepEqual(reasons, ['target_down']);
 });
 
 for (const status of [502, 504])

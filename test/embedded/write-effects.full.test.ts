@@ -90,13 +90,13 @@ test('an edit names the pending run that it drops, in the API and in the CLI', a
 });
 
 test("a calendar upload names the dropped runs of the caller's tasks, up to a limit", async (t) => {
-  const { client, url } = await startRestartableNode(t, '2027-03-12T12:00:00Z');
+  const { client, url } = await startRestartableNode(t, '2027-03-13T12:00:00Z');
   const team = connect({ url: url(), namespace: 'team' });
   await client().setCalendar('off', ['2027-12-24']);
   const task = { schedule: '0 9 15 * *', except: ['off'], otherwise: 'previous_workday', callback } as const;
   await client().putAll(Array.from({ length: 205 }, (_, at) => ({ ...task, key: `pay-${at}` })));
   await team.put('pay', task);
-  // The run of Monday the 15th moves to Friday the 12th, three hours ago.
+  // It is Saturday, and the run of Monday the 15th moves to yesterday.
   const ofTeam = await team.setCalendar('off', ['2027-03-15']);
   assert.deepEqual(
     ofTeam.dropped_runs?.items.map(({ task: { namespace, key }, nominal_at }) => [namespace, key, nominal_at]),

@@ -167,18 +167,15 @@ async function runOwners(flags: SimFlags): Promise<number> {
   let scenarios = 0;
   let calls = 0;
   let wrong = 0;
-  const exempted: ExemptionCounts[] = [];
   for (const drawn of selectSeeds(flags)) {
     const report = await simulateOwners(drawn);
     scenarios += OWNER_COUNT;
     calls += report.calls;
-    exempted.push(report.exemptions);
     if (report.violations.length === 0) continue;
     wrong += 1;
     console.log(`npm run sim -- --owners --seed ${drawn}\n  ${report.violations.join('\n  ')}`);
   }
   const tookMs = performance.now() - startedAtMs;
-  console.log(formatExemptions('owners', exempted));
   console.log(
     `${scenarios} lives with ${calls} callbacks in ${Math.round(tookMs / 1_000)} s; ${wrong} seeds are wrong`,
   );

@@ -27,15 +27,18 @@ const LOSS_CAUSES: Readonly<Record<LossReason, string>> = {
   node_lost: 'xcron was down',
   no_room: 'there was a backlog',
   overlap: 'there was a backlog',
+  calendar_changed: 'a change of the task or its calendar moved them into the past',
 };
 
 /** Whether the run after the span lacks one of its values. The samples double their distance, so they meet any period. */
 export function hasLostValues(
   { definition: { callback, variables, schedule } }: Task,
-  { fromMs, throughMs }: DueSpan,
+  { fromMs, throughMs, reason }: LostTimes,
   planner: SchedulePlanner,
   factsAt: (dueAtMs: number) => RunFacts,
 ): boolean {
+  // No later run stands in for one that a change has dropped.
+  if (reason === 'calendar_changed') return true;
   if (variables === undefined) return false;
   const nextMs = planner.nextFireMs(schedule, throughMs);
   const sent = nextMs === null ? null : factsAt(nextMs);
@@ -69,7 +72,7 @@ export function findUpstreamSpan(
 
 /** Whether the task has caught up. Slow work succeeds between its skips, so a backlog needs a day without one. */
 export function isLossOver(task: Task, lost: LostTimes, sources: readonly LossSource[], nowMs: number): boolean {
-  if (task.finishedAtMs !== null) return true;
+  if (task.finishedAtMs !== null || lost.reason === 'calendar_changed') return true;
   const isBacklog = sources.some(({ reason }) => reason === 'overlap' || reason === 'no_room');
   const isBehind = sources.some((source) => (source.task.nextAtMs ?? Infinity) <= nowMs);
   return !isBehind && (task.lastSuccessMs ?? 0) > (isBacklog ? lost.lastAtMs + DAY_MS : lost.throughMs);
@@ -105,10 +108,12 @@ export function buildLossMessage(
   // The recipient may not be allowed to read the name of an upstream task.
   const labels = [...skippers].filter(wouldAllHelp).map((one) => (one === task ? formatShortLabel(one) : one.taskId));
   const subject = `Task ${formatShortLabel(task)} has skipped runs`;
+  const isMoved = reason === 'calendar_changed';
   const sentences = [
-    `${subject} from ${from} through ${through}, because ${LOSS_CAUSES[reason]}. No other run has their variables.`,
+    `${subject} from ${from} through ${through}, because ${LOSS_CAUSES[reason]}.`,
+    !isMoved && 'No other run has their variables.',
     `To send them, run ${commands.join(', and then ')}.`,
-    labels.length > 0 && `To keep such runs, set "misfire: all" on task ${labels.join(' and on task ')}.`,
+    !isMoved && labels.length > 0 && `To keep such runs, set "misfire: all" on task ${labels.join(' and on task ')}.`,
     !isOver && 'If it skips more, the next alert comes when it has caught up.',
   ];
   const body = { type: 'execution.skipped', task: toTaskJson(task), reason, from, through };

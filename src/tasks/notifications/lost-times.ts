@@ -1,6 +1,7 @@
 /**
  * Due times that a task with variables has skipped against its will. An outage or a backlog skips them one by one, so
- * the task collects them in one span until its alert (`lost-times-alert.ts`).
+ * the task collects them in one span until its alert (`lost-times-alert.ts`). Any task does so for the runs that a
+ * change has moved into the past, with the reason `calendar_changed`.
  */
 
 import type { DueTimesSkipped, LostTimesNotified } from '../evolve/event.ts';
@@ -9,7 +10,7 @@ import type { TaskSummary } from '../task-summary.ts';
 
 /** In the order of their precedence. An outage comes first, because its last skip can look like a backlog. */
 const LOSS_REASONS = ['target_down', 'no_sender', 'node_lost', 'no_room', 'overlap'] as const;
-export type LossReason = (typeof LOSS_REASONS)[number];
+export type LossReason = (typeof LOSS_REASONS)[number] | 'calendar_changed';
 
 /** Returns the cause of a loss, if these skips have one. Only `overlap: queue` is meant to keep the runs that it delays. */
 export const findLossReason = (
@@ -23,12 +24,15 @@ export const findLossReason = (
 /** Only the leader can tell why an upstream task has not run, so the span takes all skips with the reason `upstream`. */
 export function extendLostTimes(task: Task, skip: DueTimesSkipped, atMs: number): Task {
   const { fromMs, throughMs, reason, occurrences = [] } = skip;
-  if (task.definition.variables === undefined || (reason !== 'upstream' && !findLossReason(task, [skip]))) return task;
+  const isMoved = skip.dropped === 'moved';
+  const isLoss = task.definition.variables !== undefined && (reason === 'upstream' || findLossReason(task, [skip]));
+  if (!isMoved && !isLoss) return task;
   // A skip without occurrences only accompanies a failed run, which has its own alert.
   if (occurrences.length === 0 && task.lostTimes === undefined) return task;
   const before = task.lostTimes ?? { fromMs, throughMs, reason: 'upstream', firstAtMs: atMs };
   const span = { fromMs: Math.min(before.fromMs, fromMs), throughMs: Math.max(before.throughMs, throughMs) };
-  const cause = findLossReason(task, [before, skip]) ?? before.reason;
+  const hasMoved = isMoved || before.reason === 'calendar_changed';
+  const cause = hasMoved ? 'calendar_changed' : (findLossReason(task, [before, skip]) ?? before.reason);
   return { ...task, lostTimes: { ...before, ...span, reason: cause, lastAtMs: atMs } };
 }
 

@@ -6,6 +6,7 @@ import { CARRIED_OCCURRENCES_MAX, DROPPED_RECORDS_MAX, MISFIRE_AFTER_MS } from '
 import { lastPausedAtMs } from '../runs/preclaim.ts';
 import type { ConsumedOccurrences, Occurrence, Task } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
+import { overlaps } from './due-spans.ts';
 import {
   isConsumed,
   isDropped,
@@ -16,6 +17,7 @@ import {
   restrictToCurrentSchedule,
   type SchedulePlanner,
 } from './due-times.ts';
+import { listManuallySkippedSpans } from './replan.ts';
 import { differsInJitterOnly, removeRestrictions, shiftsRuns } from './same-schedule.ts';
 
 /**
@@ -29,7 +31,7 @@ import { differsInJitterOnly, removeRestrictions, shiftsRuns } from './same-sche
  * - A pending run that it puts in the past is carried over. It keeps its due time, or moves on to the next workday if
  *   that day is off. It is due at once if a later run or `ends_at` would come first, or if only the jitter changed.
  *   The later runs of its day get the same delay.
- * - A pending run that `previous_workday` puts in the past is dropped as missed, because it may only move earlier.
+ * - A pending run that `previous_workday` puts in the past is due at once, or is dropped as missed on a day off.
  * - A pending run whose nominal time has passed is dropped as excluded if the new definition does not contain it.
  * - A dropped run is restored if a later change puts it in the future, unless a later occurrence is consumed.
  */
@@ -81,6 +83,8 @@ export function planScheduleChange(
   let firstUnplannedMs: number | null = null;
   const horizonMs = findHorizonMs(change);
   let upcoming = 0;
+  // Less jitter must not leave a run at its later time.
+  let isUrgent = task.carried === undefined && differsInJitterOnly(task.definition.schedule, schedule);
   for (const pending of listPending(task, consumed, change)) {
     const { nominalMs, dueAtMs } = pending;
     const movedMs = findDueMs(schedule, nominalMs, planner);
@@ -94,7 +98,10 @@ export function planScheduleChange(
       break;
     } else if (dueAtMs <= nowMs || (movedMs !== null && !isMovedEarlier(pending, movedMs, schedule, planner)))
       kept.push(pending);
-    else dropped.push({ nominalMs, dueAtMs: movedMs ?? dueAtMs, cause: movedMs === null ? 'excluded' : 'moved' });
+    else if (movedMs !== null && planner.offUntilMs(schedule, effectiveMs) === null) {
+      kept.push(pending);
+      isUrgent = true;
+    } else dropped.push({ nominalMs, dueAtMs: movedMs ?? dueAtMs, cause: movedMs === null ? 'excluded' : 'moved' });
   }
   const restored = listRestored(task, consumed, change);
   upcomingMs.push(...restored.flatMap((nominalMs) => findDueMs(schedule, nominalMs, planner) ?? []));
@@ -110,8 +117,9 @@ export function planScheduleChange(
   };
   const afterMs = Math.min(Math.max(change.newAfterMs, lastScheduledAtMs ?? 0), ...upcomingMs.map((ms) => ms - 1));
   const regularMs = nextRegularDueMs(changed, afterMs, planner);
-  const carried = appendWaiting(changed, planCarried(task, kept, regularMs, change), regularMs, planner);
+  const carried = appendWaiting(changed, planCarried(kept, isUrgent, regularMs, change), regularMs, planner);
   const skipped = dropped.map((run) => toSkipEvent(task, run, [toSingleSpan(run.nominalMs)]));
+  skipped.push(...dropAtSkippedTimes(changed, change));
   if (firstUnplannedMs !== null) skipped.push(dropRestOfDay(task, firstUnplannedMs, regularMs, change));
   const isTracked = shiftsRuns(schedule) || shiftsRuns(task.definition.schedule) || task.consumed !== undefined;
   return {
@@ -126,10 +134,23 @@ export function planScheduleChange(
   };
 }
 
-/** Returns the nominal times of the dropped runs that a change puts in the future. */
-export function listRestored({ records }: Task, consumed: ConsumedOccurrences, change: ScheduleChange): number[] {
-  const isFuture = (ms: number): boolean => (findDueMs(change.schedule, ms, change.planner) ?? 0) > change.effectiveMs;
-  return records.flatMap(({ nominalMs }) => nominalMs ?? []).filter((ms) => !isConsumed(consumed, ms) && isFuture(ms));
+/** Returns the nominal times of the dropped runs that a change puts at a free time in the future. */
+export function listRestored(task: Task, consumed: ConsumedOccurrences, change: ScheduleChange): number[] {
+  const { schedule, effectiveMs, planner } = change;
+  const isFree = (ms: number): boolean => ms > effectiveMs && task.sentEarly?.some(overlaps(ms)) !== true;
+  const dropped = task.records.flatMap(({ nominalMs }) => nominalMs ?? []);
+  return dropped.filter((ms) => !isConsumed(consumed, ms) && isFree(findDueMs(schedule, ms, planner) ?? 0));
+}
+
+/** Drops the occurrences that a change puts at a due time that a client has skipped for another one. */
+function dropAtSkippedTimes(task: Task, { schedule, effectiveMs, planner }: ScheduleChange): DueTimesSkipped[] {
+  const { consumed = { throughMs: 0 } } = task;
+  return listManuallySkippedSpans(task).flatMap(({ fromMs: dueAtMs }) => {
+    if (dueAtMs <= effectiveMs || planner.nextFireMs(schedule, dueAtMs - 1) !== dueAtMs) return [];
+    const nominalMs = planner.nominalMs(schedule, dueAtMs);
+    if (isConsumed(consumed, nominalMs) || isDropped(task, nominalMs)) return [];
+    return toSkipEvent(task, { nominalMs, dueAtMs, cause: 'excluded' }, [toSingleSpan(nominalMs)]);
+  });
 }
 
 /** Returns the nominal time after which the new definition has no occurrence that was planned before the change. */
@@ -223,8 +244,8 @@ function* listPending(
 
 /** Returns the carried occurrences with their new due times, which are all before `regularMs`. */
 function planCarried(
-  task: Task,
   kept: readonly Occurrence[],
+  isUrgent: boolean,
   regularMs: number | null,
   { schedule, nowMs, effectiveMs, planner }: ScheduleChange,
 ): readonly Occurrence[] {
@@ -237,9 +258,7 @@ function planCarried(
     ({ dueAtMs }, at) =>
       dueAtMs > (later[at - 1]?.dueAtMs ?? 0) && dueAtMs < (regularMs ?? Infinity) && dueAtMs <= endsAtMs,
   );
-  // Less jitter must not leave a run at its later time.
-  const isHurried = task.carried === undefined && differsInJitterOnly(task.definition.schedule, schedule);
-  if (fits && !isHurried) return [...overdue, ...later];
+  if (fits && !isUrgent) return [...overdue, ...later];
   // A run's id contains its due time, so each of them needs its own.
   const soonestMs = planner.offUntilMs(schedule, effectiveMs) ?? effectiveMs + 1;
   const firstMs = Math.min(soonestMs, (regularMs ?? Infinity) - later.length);
@@ -287,7 +306,7 @@ function dropRestOfDay(
   task: Task,
   nominalMs: number,
   regularMs: number | null,
-  { schedule, planner }: ScheduleChange,
+  { schedule, planner }: Pick<ScheduleChange, 'schedule' | 'planner'>,
 ): DueTimesSkipped {
   const old = task.definition.schedule;
   const nextMs = regularMs === null ? Infinity : planner.nominalMs(schedule, regularMs);
@@ -305,6 +324,16 @@ export function dropMovedBeforeCarried(task: Task, { nowMs, planner }: ChangeCon
   const { schedule } = task.definition;
   const { carried = [], consumed = { throughMs: 0 }, updatedAtMs, nextAtMs } = task;
   if (carried.length === 0 || nextAtMs === null) return [];
+  const lastMs = carried.at(-1)?.nominalMs ?? 0;
+  if (schedule.kind !== 'once' && schedule.within?.otherwise === 'next_workday') {
+    // `appendWaiting` may have carried only a part of the last day.
+    const passedMs = Math.min(nowMs, nextAtMs - 1);
+    const restMs = planner.firstFireFromNominalMs(schedule, Math.max(lastMs, consumed.throughMs) + 1) ?? Infinity;
+    if (restMs > Math.min(passedMs, planner.endOfDayMs(schedule, lastMs))) return [];
+    const nominalMs = planner.nominalMs(schedule, restMs);
+    const nextMs = planner.nextFireMs(schedule, passedMs);
+    return isDropped(task, nominalMs) ? [] : [dropRestOfDay(task, nominalMs, nextMs, { schedule, planner })];
+  }
   const reachedMs = nextRegularDueMs(restrictToCurrentSchedule(task), nextAtMs, planner) ?? Infinity;
   const afterMs = Math.max(consumed.throughMs, updatedAtMs);
   const skipped: DueTimesSkipped[] = [];
@@ -352,11 +381,12 @@ export function listDroppedRuns(
   const firstDueMs = task.nextAtMs > nowMs ? task.nextAtMs : nextDueMs(restrictToCurrentSchedule(task), nowMs, planner);
   const change = { schedule, nowMs, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs, planner };
   const dropped: DroppedRun[] = [];
+  const isDayOff = newPlanner.offUntilMs(schedule, nowMs) !== null;
   for (const pending of listPending(task, findConsumed(task, [], planner), change)) {
     const movedMs = findDueMs(schedule, pending.nominalMs, newPlanner);
     const isNamed = pending.nominalMs <= nowMs || pending.dueAtMs === firstDueMs;
     if (movedMs === null && isNamed) dropped.push({ ...pending, cause: 'excluded' });
-    else if (movedMs !== null && movedMs <= nowMs && isMovedEarlier(pending, movedMs, schedule, newPlanner))
+    else if (isDayOff && movedMs !== null && movedMs <= nowMs && isMovedEarlier(pending, movedMs, schedule, newPlanner))
       dropped.push({ ...pending, cause: 'moved' });
     else if (pending.nominalMs > nowMs || (movedMs ?? 0) > nowMs) break;
     if (dropped.length > DROPPED_RECORDS_MAX) break;

@@ -308,23 +308,95 @@ describe('an every-minute task', () => {
   });
 });
 
-describe('a holiday that is added when its previous workday has passed', () => {
+describe('a holiday that is added when its time on the previous workday has passed', () => {
+  const MOVE = { except: ['office'], otherwise: 'previous_workday' };
+
   for (const source of ['calendar', 'except'] as const) {
-    scenario(`drops the run, records it and alerts, if added to ${source}`, '2027-01-14T12:00', async (steps) => {
+    /** Returns the nominal times of the runs that the response names as dropped. */
+    async function addHoliday(steps: Steps, day: string, fields: object): Promise<readonly unknown[]> {
       await steps.send('PUT', CALENDAR, ['2027-12-24']);
-      const move = { except: ['office'], otherwise: 'previous_workday' };
-      await steps.create({ schedule: '0 9 15 * *', ...move, expect: { within: '2h' } });
+      await steps.create({ ...MOVE, ...fields });
       const { dropped_runs } =
         source === 'calendar'
-          ? await steps.change('PUT', CALENDAR, ['2027-01-15'])
-          : await steps.change('PATCH', TASK, { except: ['2027-01-15'] });
-      const dropped = (dropped_runs as { readonly items: readonly Json[] }).items.map(({ nominal_at }) => nominal_at);
-      await steps.visit('2027-01-15T09:00');
+          ? await steps.send('PUT', CALENDAR, [day])
+          : await steps.send('PATCH', TASK, { except: [day] });
+      await steps.served.clock.advance(40_000);
       await steps.failover();
-      await steps.visit('2027-01-15T11:01');
+      const { items = [] } = (dropped_runs ?? {}) as { readonly items?: readonly Json[] };
+      return items.map(({ nominal_at }) => nominal_at);
+    }
+
+    scenario(`sends the run at once on a workday, if added to ${source}`, '2027-01-14T12:00', async (steps) => {
+      const dropped = await addHoliday(steps, '2027-01-15', { schedule: '0 9,17 15 * *', expect: { within: '2h' } });
+      assert.deepEqual(steps.headers('xcron-nominal-at'), [iso('2027-01-15T09:00')]);
+      await steps.visit('2027-01-14T17:00', '2027-01-14T18:00');
+      await steps.change('PUT', CALENDAR, ['2027-12-25']);
+      await steps.visit('2027-01-15T09:00', '2027-01-15T19:01');
+      assert.deepEqual(steps.runs().slice(1), [iso('2027-01-14T17:00')]);
+      assert.deepEqual([dropped, await steps.missed(), steps.alerts()], [[], [], []]);
+    });
+
+    scenario(`records the run and alerts on a day off, if added to ${source}`, '2027-01-16T12:00', async (steps) => {
+      const dropped = await addHoliday(steps, '2027-01-18', { schedule: '0 9 18 * *' });
       const missed = (await steps.missed()).map(({ nominal_at }) => nominal_at);
-      const nominal = [iso('2027-01-15T09:00')];
-      assert.deepEqual([dropped, missed, steps.runs(), steps.alerts()], [nominal, nominal, [], ['not_in_time']]);
+      const nominal = [iso('2027-01-18T09:00')];
+      assert.deepEqual([dropped, missed, steps.runs(), steps.alerts()], [nominal, nominal, [], ['calendar_changed']]);
+      const alert = steps.served.cluster.sent.at(-1)?.request.body ?? '';
+      const [, from, to] = /backfill \d+ --from (\S+) --to (\S+Z)/.exec(alert) ?? [];
+      await steps.change('POST', `${TASK}/backfill`, { from, to });
+      await steps.visit('2027-01-16T12:05', '2027-01-18T09:00', '2027-01-19T09:00');
+      assert.deepEqual([steps.runs(), steps.alerts().length], [[iso('2027-01-15T09:00')], 1]);
+      assert.deepEqual(await steps.missed(), []);
     });
   }
+
+  scenario('gives a new task no run, even after an upload or an edit', '2027-01-14T12:00', async (steps) => {
+    await steps.send('PUT', CALENDAR, ['2027-01-15']);
+    await steps.create({ ...MOVE, schedule: '0 9 15 * *' });
+    await steps.change('PUT', CALENDAR, ['2027-01-15', '2027-12-24']);
+    await steps.change('PATCH', TASK, { except: ['office', '2027-12-31'] });
+    await steps.visit('2027-01-14T12:05', '2027-01-15T09:01');
+    assert.deepEqual([steps.runs(), await steps.missed(), steps.alerts()], [[], [], []]);
+  });
+});
+
+describe('the list of missed runs', () => {
+  const listMissed = async (steps: Steps) => (await steps.missed()).map(({ from, reason }) => [from, reason]);
+
+  scenario(
+    'has the runs that `replace` cancelled before they reached the target',
+    '2027-01-04T08:59',
+    async (steps) => {
+      steps.served.cluster.setTargetStatus(({ scheduledAtMs }) =>
+        scheduledAtMs < utc('2027-01-04T09:02') ? 502 : 200,
+      );
+      await steps.create({ schedule: '* * * * *', overlap: 'replace', retry: { attempts: 5, backoff: '10m' } });
+      await steps.served.clock.advance(190_000);
+      await steps.change('POST', `${TASK}/pause`);
+      assert.deepEqual(await listMissed(steps), [[iso('2027-01-04T09:00'), 'target_down']]);
+      assert.equal((await steps.missed())[0]?.through, iso('2027-01-04T09:01'));
+      steps.served.cluster.setTargetStatus(200);
+      await steps.send('POST', `${TASK}/resume`);
+      await steps.backfill('2027-01-04T09:00', '2027-01-04T09:02');
+      assert.deepEqual(await steps.missed(), []);
+    },
+  );
+
+  for (const [resumedAt, isSent] of [
+    ['2027-01-04T09:30', true],
+    ['2027-01-04T10:30', false],
+  ] as const)
+    scenario(`has the overdue run of a task that is paused until ${resumedAt}`, '2027-01-04T08:59', async (steps) => {
+      await steps.create({ schedule: '0 * * * *' });
+      await steps.send('POST', '/v1/cluster/pause');
+      await steps.visit('2027-01-04T09:05');
+      await steps.change('POST', `${TASK}/pause`);
+      await steps.send('POST', '/v1/cluster/resume');
+      const missed = [[iso('2027-01-04T09:00'), 'changed']];
+      await steps.visit(resumedAt);
+      assert.deepEqual(await listMissed(steps), missed);
+      await steps.change('POST', `${TASK}/resume`);
+      await steps.served.clock.advance(5_000);
+      assert.deepEqual([steps.runs().length, await listMissed(steps)], isSent ? [1, []] : [0, missed]);
+    });
 });

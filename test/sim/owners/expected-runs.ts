@@ -1,6 +1,5 @@
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import type { TaskRecord } from '../../../src/tasks/task.ts';
-import type { ExemptionCounter, ExemptionName } from '../exemptions.ts';
 import { MOVED_ZONE, MOVED_ZONE_HOURS, type RequestSpan, type TaskOwner } from './owner.ts';
 
 /**
@@ -29,8 +28,7 @@ export interface ClusterTimeline {
   readonly moved: { readonly byMs: number; readonly since: RequestSpan } | null;
 }
 
-/** With an exemption, the run should be sent or listed as missed, but may be neither. */
-type Expectation = 'must' | 'may' | 'never' | 'missed' | { readonly exemption: ExemptionName };
+type Expectation = 'must' | 'may' | 'never' | 'missed' | 'sent-or-listed';
 
 const MISSED_MS = 10_000;
 /** The maximum delay before a due request is sent, including a leader election. */
@@ -49,7 +47,6 @@ export function findViolations(
   callbacks: readonly ReceivedCallback[],
   records: readonly TaskRecord[],
   timeline: ClusterTimeline,
-  exemptions: ExemptionCounter,
 ): readonly string[] {
   const { draft, pauses, limited } = owner;
   const violations: string[] = [];
@@ -97,8 +94,7 @@ export function findViolations(
       ({ by, fromMs = Number.POSITIVE_INFINITY, throughMs = 0 }) =>
         by === 'schedule' && fromMs <= dueAtMs && dueAtMs <= throughMs,
     );
-    if (typeof expectation === 'object' && !isListed) exemptions.record(expectation.exemption);
-    if (expectation === 'missed' && !isListed)
+    if ((expectation === 'missed' || expectation === 'sent-or-listed') && !isListed)
       violations.push(`${formatTime(dueAtMs)} was missed, and is listed nowhere`);
   }
   return violations;
@@ -200,12 +196,22 @@ function expectationFor(
     if (!isBetween(dueAtMs, from.requestedAtMs - SEND_DELAY_MS, to.respondedAtMs)) continue;
     const overlapsGap = ({ requestedAtMs, respondedAtMs }: RequestSpan): boolean =>
       requestedAtMs < to.respondedAtMs + SEND_DELAY_MS && respondedAtMs > from.requestedAtMs - PRECLAIM_MS;
-    const wasChanged =
-      plans.some(({ since }) => overlapsGap(since)) ||
-      pauses.some((pause) =>
-        overlapsGap({ requestedAtMs: pause.from.requestedAtMs, respondedAtMs: pause.to?.respondedAtMs ?? endedMs }),
-      );
-    if (wasChanged) return { exemption: 'changeInGapHidesMissedRun' };
+    const changes = [
+      ...plans.map(({ since }) => since),
+      ...pauses.map((one) => ({
+        requestedAtMs: one.from.requestedAtMs,
+        respondedAtMs: one.to?.respondedAtMs ?? endedMs,
+      })),
+    ].filter(overlapsGap);
+    if (changes.length > 0) {
+      // A pause or a change decides instead of the misfire policy, but must not hide a run that was overdue before it.
+      const wasOverdue = changes.every(({ requestedAtMs }) => dueAtMs < requestedAtMs - MISSED_MS);
+      // The history gets its record when the pause ends.
+      const isOver = pauses.every((one) => one.to != null) && !isExcludedDay(owner, caughtUpMs);
+      return wasOverdue && isOver && isGuaranteed && dueAtMs > from.respondedAtMs + PRECLAIM_MS
+        ? 'sent-or-listed'
+        : 'may';
+    }
     const isSure = dueAtMs > from.respondedAtMs;
     const backAt = { requestedAtMs: to.requestedAtMs, respondedAtMs: caughtUpMs };
     // A run missed before excluded days waits until they end, which is long after the simulation.

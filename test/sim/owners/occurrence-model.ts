@@ -40,7 +40,7 @@ export type OccurrenceState =
   | 'missed'
   /** It was overdue and revised, and was not sent. The report must show a cause. */
   | 'unsent'
-  /** `previous_workday` moved it into the past. */
+  /** `previous_workday` moved it into the past on a day off. */
   | 'calendar_changed'
   | 'excluded'
   | 'paused'
@@ -109,6 +109,8 @@ export class OccurrenceModel {
   readonly #horizon: Horizon;
   readonly #exemptions: ExemptionCounter;
   #phase: Phase;
+  /** How many runs changes have dropped since the last alert about that. */
+  #unalertedDrops = 0;
   readonly #skippedDueMs = new Set<number>();
   #calendars: Calendars;
   /** The start of the pause, or the last edit of the schedule in it. */
@@ -179,6 +181,7 @@ export class OccurrenceModel {
       one.isOptional ||= !this.#defined.has(one.nominalMs);
     const carried: TrackedOccurrence[] = [];
     let shiftMs: number | undefined;
+    let isUrgent = false;
     for (const old of this.list('pending')) {
       const next = this.#defined.get(old.nominalMs);
       if (next === undefined) {
@@ -188,8 +191,13 @@ export class OccurrenceModel {
       else if (isJitterOnly && definedBefore.get(old.nominalMs)?.dueMs === old.dueMs)
         Object.assign(old, { dueMs: nowMs });
       else if (definition.otherwise === 'previous_workday' && next.plannedMs < Math.min(old.plannedMs, old.nominalMs)) {
-        Object.assign(old, { ...next, state: 'calendar_changed' });
-        this.#expect(old, nowMs);
+        if (this.#moveToWorkday(nowMs) === nowMs) {
+          carried.push(old);
+          isUrgent = true;
+        } else {
+          this.#expect(Object.assign(old, { ...next, state: 'calendar_changed' as const }), nowMs);
+          this.#unalertedDrops += 1;
+        }
       } else {
         // Runs of one day that are carried together get the delay of the first that no manual skip covers.
         const isRegular = definedBefore.get(old.nominalMs)?.dueMs === old.dueMs && !this.#skippedDueMs.has(old.dueMs);
@@ -225,7 +233,7 @@ export class OccurrenceModel {
     const regular = this.list('pending').find((one) => !carried.includes(one));
     const limitMs = Math.min(regular?.dueMs ?? Infinity, Date.parse(definition.ends_at ?? '9999') + 1);
     // Runs that would be overtaken are due at once, or when the days off end. They precede a regular run at that time.
-    if (carried.some(({ dueMs }, at) => dueMs >= Math.min(limitMs, carried[at + 1]?.dueMs ?? Infinity))) {
+    if (isUrgent || carried.some(({ dueMs }, at) => dueMs >= Math.min(limitMs, carried[at + 1]?.dueMs ?? Infinity))) {
       const dueMs = Math.min(this.#findWorkdayStartMs(nowMs), (regular?.dueMs ?? Infinity) - carried.length);
       for (const [at, one] of carried.entries()) Object.assign(one, { dueMs: dueMs + at });
     }
@@ -334,6 +342,14 @@ export class OccurrenceModel {
       this.alerts.add({ nominalMs, dueMs, deadlineMs, sinceMs: dueMs, isRequired: false, isAlone: true });
   }
 
+  /** An alert about dropped runs needs such a run, or a backlog that an upload has moved. */
+  recordDropAlert(atMs: number): void {
+    const isRevised = [...this.occurrences.values()].some(({ isMoved }) => isMoved);
+    if (this.#unalertedDrops === 0 && !this.#exemptions.excuse('revisedBacklogMayDiffer', isRevised))
+      this.violations.push(`false alert about a dropped run at ${formatTime(atMs)}`);
+    this.#unalertedDrops = 0;
+  }
+
   /** Applies a manual skip of the run at `dueMs`. */
   skip(dueMs: number): void {
     const next = this.list('pending').find((one) => !one.isOptional || one.dueMs === dueMs);
@@ -401,13 +417,15 @@ export class OccurrenceModel {
 
   /** Applies the overlap policy to the first request of a run. Returns what is wrong with it, if anything. */
   #applyOverlapPolicy({ nominalMs, dueMs, atMs }: ObservedRun): string | null {
-    const { overlap } = this.definition;
+    const { overlap, misfire } = this.definition;
     const unfinished = this.#unfinished.list(atMs);
     if (overlap === 'allow') return null;
     if (overlap !== 'replace' && unfinished.length > 0) return `overlap is ${overlap}, and a run is unfinished`;
     for (const one of this.list('queued')) {
-      if (one.dueMs > dueMs && one.dueMs < atMs - SETTLE_MS) return 'a later run is queued';
-      if (one.nominalMs !== nominalMs && one.dueMs < dueMs) one.state = 'overlap';
+      const isEarlier = one.nominalMs !== nominalMs && one.dueMs < dueMs;
+      if (misfire === 'all' && isEarlier) return 'an earlier run is queued';
+      if (misfire !== 'all' && one.dueMs > dueMs && one.dueMs < atMs - SETTLE_MS) return 'a later run is queued';
+      if (isEarlier) one.state = 'overlap';
     }
     for (const run of overlap === 'replace' ? this.#unfinished.list(atMs - SETTLE_MS) : []) {
       const earlier = this.occurrences.get(run.nominalMs);

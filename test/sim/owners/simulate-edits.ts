@@ -238,7 +238,10 @@ class EditSimulation {
       const runs = sent.filter(({ request }) => request.taskId === taskId).map((one) => this.#toRun(owner, one));
       const alerts = sent.flatMap(({ atMs, request }) => {
         const body = request.url === ALERT_URL ? JSON.parse(request.body ?? '') : null;
-        return body?.task.id === taskId ? [{ atMs, reason: String(body.reason) }] : [];
+        if (body?.task.id !== taskId) return [];
+        if (body.type !== 'execution.skipped') return [{ atMs, reason: String(body.reason) }];
+        model.recordDropAlert(atMs);
+        return [];
       });
       for (const { nominalMs, dueMs, atMs, succeedsAtMs } of runs)
         this.#log(
@@ -339,7 +342,6 @@ class EditSimulation {
       const key = `task-${this.#createdTasks}`;
       const drawn = createRandomDefinition(this.#random, pace, this.#clock.nowMs(), this.#createdTasks);
       const definition = normalize(drawn);
-      if (pace.isFrequent && definition.otherwise !== 'skip') this.#exemptions.record('fewRunsAreCarried');
       if (isInterval(definition)) await this.#advanceToWholeSecond();
       const task = await this.#put(key, definition);
       if (task !== null) this.#addOwner(key, task.id, definition);

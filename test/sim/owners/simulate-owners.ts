@@ -5,7 +5,6 @@ import { ENTRY_VERSION } from '../../../src/tasks/log/entry-version.ts';
 import type { SchedulePlanner } from '../../../src/tasks/occurrences/due-times.ts';
 import type { TaskRecord } from '../../../src/tasks/task.ts';
 import { LOOK_AHEAD_MS, type MemoryCluster } from '../../harness/memory-cluster.ts';
-import { ExemptionCounter, type ExemptionCounts } from '../exemptions.ts';
 import { startSimulatedCluster } from '../simulated-cluster.ts';
 import { createManualClock, type ManualClock } from '../year/manual-clock.ts';
 import { type ClusterTimeline, findViolations, type SchedulingGap } from './expected-runs.ts';
@@ -29,7 +28,6 @@ const HISTORY_READ_INTERVAL_MS = 20_000;
 export interface OwnersReport {
   readonly violations: readonly string[];
   readonly calls: number;
-  readonly exemptions: ExemptionCounts;
 }
 
 interface Fixture {
@@ -99,7 +97,6 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
   const { gaps, losses, moved } = await runScenario(fixture, owners);
   await clock.advance(QUIET_MS);
   const timeline: ClusterTimeline = { gaps, losses, moved, endedMs: clock.nowMs() };
-  const exemptions = new ExemptionCounter();
   const violations = [...cluster.failures.map(String)];
   for (const owner of owners.filter(({ pendingRequests }) => pendingRequests === 0)) {
     const callbacks = cluster.sent.flatMap(({ atMs, request }) =>
@@ -107,12 +104,12 @@ export async function simulateOwners(seed: number): Promise<OwnersReport> {
     );
     const task = await cluster.leader()?.state.readTask(owner.taskId);
     const records = [...(skips.get(owner) ?? []), ...(task?.records ?? [])];
-    for (const violation of findViolations(owner, callbacks, records, timeline, exemptions))
+    for (const violation of findViolations(owner, callbacks, records, timeline))
       violations.push(`${violation}: ${describeScenario(owner, timeline)}`);
   }
   const calls = cluster.sent.length;
   await stop(fixture);
-  return { violations, calls, exemptions: exemptions.counts };
+  return { violations, calls };
 }
 
 /** Reads the records of skipped runs regularly, because the history of a task keeps only its newest records. */

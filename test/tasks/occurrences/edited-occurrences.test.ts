@@ -91,7 +91,9 @@ function readWatch({ state, taskId }: Scenario) {
   return decodeDeadlineWatch(row);
 }
 
-/** A task for Tuesdays, on Monday evening. If Tuesday is off, its runs move into the past. */
+const MONDAY_AND_TUESDAY = [4, 5].flatMap(off);
+
+/** A task for Tuesdays, on Monday evening. If both days are off, its runs are dropped. */
 const onMondayEvening = (changes: TaskChanges = {}): Scenario =>
   new Scenario().create({ schedule: '0 9 * * 2', otherwise: 'previous_workday', ...changes }).at(january(4, 20));
 
@@ -182,7 +184,7 @@ test('a run is not expected if an edit adds it after its nominal time', () => {
 
 test('restored runs are no longer missed, even if a later edit removes them', () => {
   const given = onMondayEvening({ schedule: '0 8,9,10 * * 2' });
-  update(given, { except: off(5) });
+  update(given, { except: MONDAY_AND_TUESDAY });
   assert.deepEqual(listOutcomes(given), ['changed', 'changed', 'changed']);
   update(given, { schedule: '0 9 * * 2', except: null });
   update(given, { schedule: '0 9 * * 3' });
@@ -190,10 +192,10 @@ test('restored runs are no longer missed, even if a later edit removes them', ()
 });
 
 test('an upload restores a dropped run while an earlier run is overdue', () => {
-  const fields = { schedule: '0 9 * * 1,4', otherwise: 'previous_workday' } as const;
-  const given = new Scenario().create(fields).at(january(5, 20));
-  // Monday's run is overdue, and Thursday's run moves to this morning.
-  update(given, { except: [6, 7].flatMap(off) });
+  const fields = { schedule: '0 9 * * 1,5', otherwise: 'previous_workday' } as const;
+  const given = new Scenario().at(january(2)).create(fields).at(january(6, 20));
+  // Monday's run is overdue, and Friday's run moves to yesterday.
+  update(given, { except: [6, 7, 8].flatMap(off) });
   assert.ok(listOutcomes(given).includes('changed'));
   uploadCalendar(given, fields, [30]);
   given.fireUntil(january(9));
@@ -229,21 +231,21 @@ test('an edit of the days off adds no past run behind an overdue one', () => {
 
 test('dropped runs do not count toward max_runs, so all of them are recorded', () => {
   const given = onMondayEvening({ schedule: '0 9,17 * * 2', maxRuns: 1 });
-  update(given, { except: off(5) });
+  update(given, { except: MONDAY_AND_TUESDAY });
   assert.deepEqual(listOutcomes(given), ['changed', 'changed']);
 });
 
 test('a run stays expected if one edit drops it and changes the deadline', () => {
   const given = onMondayEvening();
-  update(given, { except: off(5), expect: { withinMs: HOUR_MS } });
+  update(given, { except: MONDAY_AND_TUESDAY, expect: { withinMs: HOUR_MS } });
   assert.equal(readWatch(given).checkAtMs, january(4, 21));
 });
 
 test('a run that is dropped twice is expected from the second change', () => {
   const given = onMondayEvening({ expect: { withinMs: 2 * HOUR_MS } });
-  update(given, { except: off(5) });
+  update(given, { except: MONDAY_AND_TUESDAY });
   update(given.at(january(4, 21)), { except: null });
-  update(given, { except: off(5) });
+  update(given, { except: MONDAY_AND_TUESDAY });
   const check = (watch = readWatch(given)) =>
     checkSuccessDeadline(given.task, watch, { nowMs: watch.checkAtMs, planner, newest: [] });
   const { missing, watch } = check();
@@ -379,7 +381,7 @@ test('a second edit does not drop a run that the first one carried over on the s
 
 test('an edit records a dropped run that is not the next one', () => {
   const given = new Scenario().create({ schedule: '0 9 * * 2,4' }).at(january(4, 20));
-  update(given, { schedule: '0 9 * * 4', otherwise: 'previous_workday', except: [5, 6, 7].flatMap(off) });
+  update(given, { schedule: '0 9 * * 4', otherwise: 'previous_workday', except: [4, 5, 6, 7].flatMap(off) });
   assert.deepEqual(listOutcomes(given), ['changed']);
 });
 
@@ -505,7 +507,7 @@ test('a restored run is no longer missed, even if the ledger wrote a page when t
   given.fireUntil(january(8));
   backfillRun(given.at(january(8)), january(-1, 16));
   backfillRun(given, january(-1, 19));
-  update(given.at(january(13, 14)), { except: off(14) });
+  update(given.at(january(13, 14)), { except: [13, 14].flatMap(off) });
   assert.ok(listOutcomes(given).includes('changed'));
   update(given, { except: null });
   assert.deepEqual(new Set(listOutcomes(given)), new Set(['succeeded']));
@@ -513,9 +515,9 @@ test('a restored run is no longer missed, even if the ledger wrote a page when t
 
 test('a change of the time zone does not delay the deadline of a run that was dropped twice', () => {
   const given = onMondayEvening({ expect: { byMinutes: 7 * 60 } });
-  update(given, { except: off(5) });
+  update(given, { except: MONDAY_AND_TUESDAY });
   update(given.at(january(4, 21)), { except: null });
-  update(given, { except: off(5) });
+  update(given, { except: MONDAY_AND_TUESDAY });
   update(given, { timezone: 'America/New_York' });
   assert.deepEqual(listMissedDeadlines(given, january(6)), [january(5, 7)]);
 });
@@ -548,8 +550,8 @@ for (const [expect, backfilledHours, missedMs] of [
 ] as const)
   test(`two dropped runs with ${JSON.stringify(expect)} and backfills of [${backfilledHours}] miss ${missedMs.length} deadlines`, () => {
     const given = onMondayEvening({ schedule: '0 9,17 * * 2', expect });
-    update(given, { except: off(5) });
-    for (const hour of backfilledHours) backfillRun(given, january(4, hour));
+    update(given, { except: MONDAY_AND_TUESDAY });
+    for (const hour of backfilledHours) backfillRun(given, january(1, hour));
     assert.deepEqual(listMissedDeadlines(given, january(6)), missedMs);
   });
 
@@ -602,4 +604,37 @@ test('a task that gets jitter at its max_runs does not regain the time of its la
   assert.equal(given.when({ type: 'UpdateTask', version: null, changes: { jitterMs: HOUR_MS / 2 } }), null);
   const regainedMs = findDueTimeFreedBySkip(given.task, given.run(1), planner) ?? 0;
   assert.equal(planner.nominalMs(given.task.definition.schedule, regainedMs), START_MS + 2 * HOUR_MS);
+});
+
+test('runs that previous_workday moves to earlier today are sent at once, in their order and only once', () => {
+  const given = onMondayEvening({ schedule: '0 8,9,21 * * 2' });
+  update(given, { except: off(5) });
+  assert.deepEqual(given.fireUntil(january(4, 22)), [january(4, 20) + 1, january(4, 20) + 2, january(4, 21)]);
+  update(given, { except: null });
+  assert.deepEqual(given.fireUntil(january(9)), []);
+});
+
+test('runs beyond the limit that wait behind a carried run are missed if an upload removes their holiday', () => {
+  const fields = { schedule: '*/10 * * * 1,4', otherwise: 'next_workday' } as const;
+  const given = new Scenario().create({ ...fields, except: off(4) });
+  assert.equal(given.fireUntil(january(6) - 900_000).length, 143);
+  // Monday's last run is carried over to Friday, and Thursday's 144 runs wait behind it.
+  uploadCalendar(given, fields, [30]);
+  uploadCalendar(given, fields, [5, 6, 7]);
+  uploadCalendar(given.at(january(8) - 300_000), fields, [30]);
+  uploadCalendar(given, fields, [31]);
+  given.fireUntil(january(9, 12));
+  const count = (wanted: string): number => listOutcomes(given).filter((outcome) => outcome === wanted).length;
+  assert.deepEqual([count('succeeded'), count('calendar_changed')], [143 + 100, 45]);
+});
+
+test('an occurrence that a change puts at the time of a skipped run is recorded, and restored by a later change', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * 1', otherwise: 'next_workday', except: off(4) });
+  assert.equal(given.when({ type: 'SkipRun', version: null, dueAtMs: january(5, 9) }), null);
+  update(given, { schedule: '0 9 * * 2' });
+  update(given, { except: null });
+  assert.deepEqual(listOutcomes(given), ['manual', 'excluded']);
+  update(given, { except: off(5) });
+  assert.deepEqual(given.fireUntil(january(9)), [january(6, 9)]);
+  assert.deepEqual(listOutcomes(given), ['manual', 'succeeded']);
 });

@@ -73,6 +73,8 @@ async function readSources(
   options: LostTimesOptions,
   seen: Set<string>,
 ): Promise<readonly LossSource[]> {
+  if (task.lostTimes === span && task.lostTimes.reason === 'calendar_changed')
+    return [{ task, reason: 'calendar_changed', span }];
   const { projection, planner } = options;
   const { namespace, schedule, after = [] } = task.definition;
   const skips = task.records.filter(

@@ -3,6 +3,7 @@ import type Database from 'better-sqlite3';
 import type { ExecutionState } from '../../../tasks/execution.ts';
 import { type FailureSpan, findFailureSpan } from '../../../tasks/health/failing-run.ts';
 import { getJobType } from '../../../tasks/jobs/job-type.ts';
+import { MISFIRE_AFTER_MS } from '../../../tasks/limits.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { MissedDueTimes } from '../projection-protocol.ts';
 import { DOCUMENT_SQL } from '../rows/execution-parts.ts';
@@ -33,11 +34,11 @@ const MISSED_SCHEMA = `
 `;
 
 /**
- * All skipped due times, ordered by time. They come from the event lists in `definitions`, so a rebuild reads every
+ * The rows of `listMissedDueTimes`, by time. They come from the event lists in `definitions`, so a rebuild reads every
  * definition once. The rebuild skips definitions that are not valid JSON; those are reported when they are read.
  */
 export const MISSED_RUNS_TABLE: DerivedTable = {
-  marker: 'missed_index',
+  marker: 'missed_runs_index',
   schema: MISSED_SCHEMA,
   fill: `
     DELETE FROM missed;
@@ -47,6 +48,14 @@ export const MISSED_RUNS_TABLE: DerivedTable = {
       WHERE instr(definition, '"DueTimesSkipped"') > 0 AND value ->> 'type' = 'DueTimesSkipped'
         AND value ->> 'by' = 'schedule'
         AND value ->> 'fromMs' IS NOT NULL AND value ->> 'throughMs' IS NOT NULL;
+    INSERT OR IGNORE INTO missed (task_id, at, from_at, through_at)
+      SELECT id, at, from_at, at - ${MISFIRE_AFTER_MS + 1} FROM (
+        SELECT tasks.id, value ->> 'atMs' AS at, status ->> 'nextAtMs' AS from_at, max(key)
+        FROM tasks JOIN definitions USING (id), json_each(iif(json_valid(definition), definition, '{}'), '$.records')
+        WHERE state = 'paused' AND json_valid(status) AND value ->> 'type' IN ('TaskPaused', 'TaskPausedAsGone')
+          AND iif(json_valid(definition), definition, '{}') ->> '$.definition.schedule.kind' <> 'once'
+        GROUP BY tasks.id
+      ) WHERE from_at < at - ${MISFIRE_AFTER_MS};
   `,
 };
 

@@ -1,8 +1,10 @@
 import type { Execution } from '../../../tasks/execution.ts';
 import { findFailureSpan } from '../../../tasks/health/failing-run.ts';
 import { isOneTimeJob } from '../../../tasks/jobs/job-type.ts';
+import { MISFIRE_AFTER_MS } from '../../../tasks/limits.ts';
 import { nextPollAtMs } from '../../../tasks/occurrences/due-times.ts';
 import { getEarlyRetentionMs } from '../../../tasks/retention/job-retention.ts';
+import { lastPausedAtMs } from '../../../tasks/runs/preclaim.ts';
 import type { Task } from '../../../tasks/task.ts';
 import type { TaskKeyRef } from '../../../tasks/task-name.ts';
 import type { DefinitionSummary } from '../../../tasks/task-summary.ts';
@@ -76,12 +78,17 @@ export const toStateColumn = ({ state }: Pick<Execution, 'state'>) =>
 export const lastMissedDeadlineMs = ({ records }: Pick<Task, 'records'>): number | null =>
   records.findLast(({ type }) => type === 'SuccessMissed')?.atMs ?? null;
 
-export function listMissedDueTimes({ taskId, records }: Task): readonly MissedDueTimes[] {
+export function listMissedDueTimes(task: Task): readonly MissedDueTimes[] {
+  const { taskId, records, nextAtMs } = task;
   const missed: MissedDueTimes[] = [];
   // A manually skipped run does not count as missed.
   for (const { type, by, atMs, fromMs, throughMs } of records)
     if (type === 'DueTimesSkipped' && by === 'schedule' && fromMs !== undefined && throughMs !== undefined)
       missed.push({ taskId, atMs, fromMs, throughMs });
+  // Runs that were overdue before a pause get their record when it ends (`splitOverdue`). A one-time task is sent then.
+  const atMs = task.state === 'paused' && task.definition.schedule.kind !== 'once' ? lastPausedAtMs(task) : null;
+  if (atMs !== null && nextAtMs !== null && nextAtMs < atMs - MISFIRE_AFTER_MS)
+    missed.push({ taskId, atMs, fromMs: nextAtMs, throughMs: atMs - MISFIRE_AFTER_MS - 1 });
   return missed;
 }
 

@@ -49,8 +49,11 @@ function execSql(sql: string): void {
 }
 
 for (const [what, sql] of [
-  ['written by an older xcron', "DROP TABLE missed; DELETE FROM meta WHERE name = 'missed_index'"],
-  ['later modified by an older xcron', "DELETE FROM missed; UPDATE meta SET value = '1' WHERE name = 'missed_index'"],
+  ['written by an older xcron', "DROP TABLE missed; DELETE FROM meta WHERE name = 'missed_runs_index'"],
+  [
+    'later modified by an older xcron',
+    "DELETE FROM missed; UPDATE meta SET value = '1' WHERE name = 'missed_runs_index'",
+  ],
 ] as const) {
   test(`the table of missed due times is rebuilt for a state file ${what}`, async () => {
     const given = scenarioWithMisfires();
@@ -64,6 +67,31 @@ for (const [what, sql] of [
   });
 }
 
+test('a rebuild finds the same overdue runs of paused tasks as the writes do', async () => {
+  const given = new Scenario();
+  for (const [schedule, afterMs] of [
+    ['* * * * *', 600_000],
+    ['* * * * *', 1_000],
+    [new Date(START_MS + 700_000).toISOString(), 600_000],
+  ] as const) {
+    given.create({ schedule });
+    for (const type of ['PauseTask', 'ResumeTask'] as const) assert.equal(given.when({ type, version: null }), null);
+    assert.equal(given.after(afterMs).when({ type: 'PauseTask', version: null }), null);
+  }
+  await write(given);
+  for (const sql of [
+    '',
+    "DELETE FROM missed; UPDATE meta SET name = 'missed_index' WHERE name = 'missed_runs_index'",
+  ]) {
+    execSql(sql);
+    const projection = await openManualFlushProjection(directory);
+    const found = await projection.newestMissed(null, 100);
+    await projection.close();
+    const spans = found.map(({ fromMs, throughMs }) => [fromMs - START_MS, throughMs - START_MS]);
+    assert.deepEqual(spans, [[60_000, 589_999]]);
+  }
+});
+
 test('the table of missed due times is not rebuilt when it is up to date', async () => {
   await write(scenarioWithMisfires());
   execSql('DELETE FROM missed');
@@ -73,7 +101,7 @@ test('the table of missed due times is not rebuilt when it is up to date', async
 test('a corrupt task definition does not prevent the table of missed due times from being rebuilt', async () => {
   await write(scenarioWithMisfires());
   execSql("DROP TABLE missed; UPDATE definitions SET definition = 'x' || definition");
-  execSql("DELETE FROM meta WHERE name = 'missed_index'");
+  execSql("DELETE FROM meta WHERE name = 'missed_runs_index'");
   assert.equal(await countMissed(), 0);
 });
 

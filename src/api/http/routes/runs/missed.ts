@@ -89,7 +89,7 @@ export const listMissedRoute = defineRoute({
         (target.value === undefined || matchesTarget(target.value, row.task.definition)) &&
         (key === undefined || row.task.definition.key === key) &&
         (tag === undefined || matchesTagFilter(tag, row.task.definition.tags)) &&
-        (reason === undefined || findRecord(row)?.reason === reason),
+        (reason === undefined || findRecord(row).reason === reason),
     );
     const resumeCursor = through === null || recent.length < rows.length ? null : encodeMissedRunsCursor(through);
     const trimmers = new Map<TaskId, RangeTrimmer>();
@@ -119,12 +119,13 @@ export const listMissedRoute = defineRoute({
 /** `left` is the part of the row that is still missed. */
 type ListedRange = WithTask<MissedDueTimes> & { readonly left: DueSpan };
 
-const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): TaskRecord | undefined =>
-  task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs);
+/** The overdue runs of a paused task have no record yet. */
+const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): Partial<TaskRecord> =>
+  task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs) ?? { reason: 'changed' };
 
 function missedJson(row: ListedRange): BodyOf<typeof missedRunsSchema> {
   const { task, row: missed, left } = row;
-  const { reason, nominalMs, hasFailedRun } = findRecord(row) ?? {};
+  const { reason, nominalMs, hasFailedRun } = findRecord(row);
   return {
     task: toTaskReference(task),
     at: toTimestamp(missed.atMs),
