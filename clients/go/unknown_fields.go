@@ -28,8 +28,9 @@ func (response *taskResponse) UnmarshalJSON(text []byte) error {
 	if err := decodeJSON(text, task); err != nil {
 		return err
 	}
-	if task.Variables == "off" { // The default is the zero value.
-		task.Variables = ""
+	// The default is the zero value, so that any Timeout that the caller sets is explicit.
+	if task.TimeoutKind == "automatic" && task.Timeout == "30s" {
+		task.Timeout, task.TimeoutKind = "", ""
 	}
 	task.UnknownFields = nil
 	for path, value := range findUnknownFields(text, reflect.TypeOf(*task)) {

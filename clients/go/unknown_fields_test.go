@@ -43,7 +43,7 @@ func TestUnknownFieldsAreSentBack(t *testing.T) {
 	must(0, client.List(ctx, Filter{}, func(task Task) error { read = append(read, task); return nil }))
 	want := `{"budget":{"cents":123456789012345678},` +
 		`"callback":{"body":{"n":123456789012345678},"proxy":"<eu>","url":"http://a.example/?a&b"},` +
-		`"on_failure":{"quiet":null,"url":null},"retry":{"attempts":5,"curve":"linear"},"schedule":"@daily"}`
+		`"on_failure":{"quiet":null,"url":null},"retry":{"attempts":5,"curve":"linear"},"schedule":"@daily","variables":"off"}`
 	equal(t, len(read), 4)
 	for _, task := range read {
 		equal(t, task.FailedRuns, 2)
@@ -87,6 +87,15 @@ func TestVariablesAndAlertAfterSurviveGetAndPut(t *testing.T) {
 	equal(t, read.UnknownFields == nil, true)
 	task, result, err := nodes.Put(ctx, "dated", read.NewTask)
 	equal(t, []any{err, result, task.Callback.URL, task.Variables, task.AlertAfter}, []any{nil, "unchanged", url, "url", 3})
+}
+
+func TestCopyKeepsALiteralVariable(t *testing.T) {
+	task := NewTask{Schedule: distantCron, Callback: Callback{URL: "http://127.0.0.1:9/report?day=${run.date}"}}
+	_, err := nodes.Create(ctx, task)
+	equal(t, err != nil && strings.Contains(err.Error(), "would be sent literally"), true)
+	task.Variables = "off"
+	original := must(nodes.Create(ctx, task))
+	equal(t, must(nodes.Create(ctx, original.NewTask)).Variables, "off")
 }
 
 func TestScheduleOfJobTakesAlertAfter(t *testing.T) {

@@ -61,6 +61,26 @@ test('the editor names the variables and keeps them as typed, and the pages show
   assert.deepEqual(pageErrors, []);
 });
 
+test('the editor saves a literal variable only on request, also in a copy', async (t) => {
+  const { page, pageErrors, pageOf, client, dumpUrl, button } = await start(t);
+  const url = `${dumpUrl}?day=${YESTERDAY}`;
+  const confirmAndSave = async (save: string): Promise<void> => {
+    await button(save).click();
+    await page.locator('.field-problem', { hasText: 'would be sent literally' }).waitFor();
+    await button('Send the text as it is').click();
+    await button(save).click();
+    await page.getByRole('definition').getByText(url).waitFor();
+  };
+  await page.goto(`${pageOf('dump')}/edit`);
+  await page.getByLabel('URL', { exact: true }).fill(url);
+  await confirmAndSave('Save the changes');
+  assert.equal((await client.get('key:dump'))?.variables, 'off');
+  await page.getByLabel('More actions').click();
+  await page.getByText('Duplicate').click();
+  await confirmAndSave('Create the task');
+  assert.deepEqual(pageErrors, []);
+});
+
 test('the editor sets and clears the alert threshold, and the task’s page counts towards it', async (t) => {
   const { page, pageErrors, pageOf, client, clock, statuses, button, health } = await start(t);
   const save = async (threshold: string): Promise<void> => {

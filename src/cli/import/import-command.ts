@@ -6,7 +6,7 @@ import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-
 import { createDstComparer, type SchedulerDialect } from '../../schedule/cron/dialect-differences.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { listScheduleWarnings } from '../../schedule/schedule-warnings.ts';
-import { listPlaceholderWarnings } from '../../tasks/callbacks/literal-placeholders.ts';
+import { findLiteralPlaceholders } from '../../tasks/callbacks/literal-placeholders.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printSelectedNode, printUsageError } from '../client/server-options.ts';
@@ -22,7 +22,7 @@ import {
 } from './import-entry.ts';
 import { type ImportOutcome, printImportOutcome, toImportOutcomeJson } from './import-outcome.ts';
 import { findEditedLines, type ImportPlan, planImport, toRemovedTasks } from './import-plan.ts';
-import { buildImportLines, type ImportLine, type ImportTaskSettings, serializeJob } from './import-requests.ts';
+import { buildImportLines, type ImportLine, type ImportTaskSettings } from './import-requests.ts';
 import { type ImportSource, readImportSources } from './import-sources.ts';
 import { findSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
@@ -61,6 +61,12 @@ export async function importTasks(
   }
   if (url === undefined)
     return printUsageError(terminal, formatMissingUrlError(sources.value.flatMap(({ parsed }) => parsed.entries)));
+  const [placeholder] = findLiteralPlaceholders({ callback: { url } });
+  if (placeholder !== undefined)
+    return printUsageError(
+      terminal,
+      `--url is invalid, because ${placeholder.subject} would be sent literally: remove it`,
+    );
 
   const hasSeveralFiles = files.length > 1;
   const documents: unknown[] = [];
@@ -182,7 +188,7 @@ async function importSource(
   const rejectedLines = new Set(refused.map(({ line }) => line));
   const created = plan.missing.filter(({ line }) => !rejectedLines.has(line));
   const differences = stopped === null ? findScheduleDifferences(created, parsed.system) : [];
-  const warnings = created.flatMap((line) => findLineWarnings(line, url));
+  const warnings = created.flatMap(findLineWarnings);
   return {
     ...result,
     warnings,
@@ -234,16 +240,9 @@ function defaultSetName(file: string, kind: ImportFile['kind'] = 'crontab'): str
   return `${hash('sha256', source, 'hex').slice(0, HASH_CHARS)}…${end}`;
 }
 
-function findLineWarnings(
-  { line, job, timezone = 'UTC', dst, key }: ImportLine,
-  url: string,
-): readonly LineDiagnostic[] {
+function findLineWarnings({ line, job, timezone = 'UTC', dst, key }: ImportLine): readonly LineDiagnostic[] {
   const parsed = parseSchedule(job.schedule, { timezone, dst, nowMs: Date.now(), seed: key });
-  const reasons = [
-    ...(parsed.ok ? listScheduleWarnings(parsed.value) : []),
-    ...listPlaceholderWarnings({ callback: { url, body: serializeJob(job) } }),
-  ];
-  return reasons.map((reason) => ({ line, reason }));
+  return parsed.ok ? listScheduleWarnings(parsed.value).map((reason) => ({ line, reason })) : [];
 }
 
 /**

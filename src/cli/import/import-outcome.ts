@@ -20,7 +20,7 @@ export interface ImportOutcome extends ImportCreateResult {
   readonly file: ImportFile;
   /** Lines that fire at different times than in their source scheduler. */
   readonly differences: readonly LineDiagnostic[];
-  /** New lines with a placeholder that is sent literally. */
+  /** New lines whose schedule is probably a mistake. */
   readonly warnings: readonly LineDiagnostic[];
   readonly plan: ImportPlan;
   readonly removedTasks: readonly RemovedTask[];

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import { TASK_NAME_CHARS_MAX } from '../../api/http/limits.ts';
 import { truncateText } from '../../lib/text/untrusted-text.ts';
 import { SCHEDULER_DIALECTS } from '../../schedule/cron/dialect-differences.ts';
+import { findLiteralPlaceholders } from '../../tasks/callbacks/literal-placeholders.ts';
 import { formatSetTag } from '../client/sets.ts';
 import type { ImportEntry, ImportedJob, ImportFile } from './import-entry.ts';
 
@@ -51,9 +52,12 @@ export function buildImportLines(
     seen.set(text, occurrence + 1);
     const key = `${kind}-${hash('sha256', JSON.stringify([salt, url, text, occurrence]), 'hex').slice(0, KEY_DIGITS)}`;
     const timezone = entry.timezone ?? options.timezone;
+    // A command is a shell's text, whatever it resembles.
+    const [placeholder] = findLiteralPlaceholders({ callback: { body: JSON.stringify(entry.body) } });
     const task = {
       ...{ key, name: deriveTaskName(job.command), tags, schedule: job.schedule, timezone, dst },
       ...{ ...fields, timeout: timeout ?? fields?.timeout, signature },
+      variables: placeholder && 'off',
       callback: { url, body: entry.body },
     };
     return { line, body: JSON.stringify(task), key, timezone, dst: dst ?? 'once', job, earlierJob, isPaused };

@@ -1,33 +1,74 @@
-import { isJobPayload } from '../jobs/job-type.ts';
+/** Finds the text that looks like a variable or a secret reference, but that xcron would send literally. */
 
-/** The parts of a definition, a draft or a form that can contain a placeholder. */
+import type { TaskDraft } from '../decide/command.ts';
+import { findBareName, findReferences, splitAtPath, unquoteNumbers } from '../variables/references.ts';
+import { isReceiverUrl } from './receiver.ts';
+
+/** The parts of a definition, a draft or a response that can contain a placeholder. */
 export interface TaskRequests {
-  readonly name?: string | null;
-  readonly callback?: { readonly url: string; readonly body: string | null };
-  readonly onFailure?: { readonly url: string | null } | null | undefined;
-  readonly onSuccess?: { readonly url: string | null } | null | undefined;
+  readonly callback: {
+    readonly url?: string;
+    readonly headers?: Readonly<Record<string, string | undefined>>;
+    readonly body?: string | null;
+  };
+  readonly variables?: TaskDraft['variables'];
+  readonly onFailure?: { readonly url?: string | null } | null | undefined;
+  readonly onSuccess?: { readonly url?: string | null } | null | undefined;
 }
 
-const HTTP_URL = /^https?:/i;
+export interface Placeholder {
+  /** No message quotes it, because it is a part of a URL or a body (I11). */
+  readonly text: string;
+  readonly subject: string;
+  readonly remedy: string;
+  /** The JSON Pointer of a URL that cannot be meant literally. Other text can. */
+  readonly brokenUrl?: string;
+}
+
 /** `$HOST`, `${HOST}`, `$(HOST)` or `{{host}}`. The URL parser accepts these in a host, also when percent-encoded. */
-const VARIABLE_IN_HOST = /^https?:[/\\]*[^/\\?#]*(?:[{$]|%24|%7b)/i;
-/** A form percent-encodes the reference. */
-const SECRET_REFERENCE = /(?:\$|%24)(?:\{|%7b)secret(?::|%3a)/i;
+const VARIABLE_IN_HOST = /[{$]|%24|%7b/i;
+/** A form percent-encodes the reference. `${secret:-x}` and `${secret:0:4}` belong to a shell. */
+const SECRET_REFERENCE = /(?:\$|%24)(?:\{|%7b)secret(?::|%3a)\w[\w.-]*(?:\}|%7d)/gi;
 
-/** Warns of placeholders that xcron does not replace. A warning quotes neither the URL nor the body (I11). */
-export function listPlaceholderWarnings({ name, callback, onFailure, onSuccess }: TaskRequests): readonly string[] {
-  const { url, body } = callback ?? { url: '', body: null };
-  const warnings: string[] = [];
-  if (VARIABLE_IN_HOST.test(url)) warnings.push(describeVariable('callback'));
-  if (VARIABLE_IN_HOST.test(onFailure?.url ?? '')) warnings.push(describeVariable('failure'));
-  if (VARIABLE_IN_HOST.test(onSuccess?.url ?? '')) warnings.push(describeVariable('success'));
-  // A job's payload is application data, and may contain any text.
-  if (body !== null && HTTP_URL.test(url) && SECRET_REFERENCE.test(body) && !isJobPayload(name ?? null, body))
-    warnings.push(
-      'a secret reference in the body is sent literally: move it to a header, or to the URL’s path or query',
-    );
-  return warnings;
+export function* findLiteralPlaceholders({
+  callback: { url = '', headers = {}, body = null },
+  variables,
+  onFailure,
+  onSuccess,
+}: TaskRequests): Generator<Placeholder> {
+  for (const [field, notification] of Object.entries({ on_failure: onFailure, on_success: onSuccess }))
+    yield* findInUrl(field, notification?.url ?? '', '"variables" applies only to the callback, so remove it');
+  if (isReceiverUrl(url)) return;
+  const isUrlExpanded = variables === 'url' || variables === 'all';
+  yield* findInUrl('callback', url, isUrlExpanded ? null : 'set "variables" to "url" (--variables url)');
+  if (isUrlExpanded) for (const bare of findWithoutPrefix(url)) yield { ...bare, brokenUrl: '/callback/url' };
+  for (const text of Object.values(headers)) yield* findInText('a header', text ?? '', variables);
+  if (body === null) return;
+  yield* findInText('the body', body, variables);
+  for (const [text] of body.matchAll(SECRET_REFERENCE))
+    yield { text, subject: 'a secret reference in the body', remedy: 'move it to a header, or to the URL’s query' };
 }
 
-const describeVariable = (kind: string): string =>
-  `the host of the ${kind} URL contains a variable, which xcron does not expand: write the host name itself`;
+/** `remedy` is null if the variables of the path and query are replaced. */
+function* findInUrl(field: string, url: string, remedy: string | null): Generator<Placeholder> {
+  if (!/^https?:/i.test(url)) return;
+  const { origin, path } = splitAtPath(url);
+  const host = origin.slice(origin.lastIndexOf('@') + 1);
+  if (VARIABLE_IN_HOST.test(host))
+    yield { text: host, subject: 'a variable in the host', remedy: 'write its value', brokenUrl: `/${field}/url` };
+  if (remedy === null) return;
+  for (const { text } of findReferences(path)) yield { text, subject: `a variable in the ${field} URL`, remedy };
+}
+
+/** Only a valid variable counts. Other text, such as `${run:-1}`, may belong to a script. */
+function* findInText(place: string, whole: string, variables: TaskRequests['variables']): Generator<Placeholder> {
+  if (variables === 'all') return yield* findWithoutPrefix(whole);
+  const remedy = 'set "variables" to "all" (--variables all)';
+  for (const { text, variable } of findReferences(unquoteNumbers(whole)))
+    if (variable !== null) yield { text, subject: `a variable in ${place}`, remedy };
+}
+
+function* findWithoutPrefix(whole: string): Generator<Placeholder> {
+  const name = findBareName(whole);
+  if (name !== undefined) yield { text: name, subject: `\${${name}}`, remedy: `write \${run.${name}}` };
+}

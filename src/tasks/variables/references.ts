@@ -60,7 +60,7 @@ function parseReference(text: string, expression: string, closingBrace: string |
   return { text, expression, variable: closingBrace === undefined ? null : parseVariable(expression) };
 }
 
-/** Whether the text has a reference, valid or not. This allocates nothing, so every write can afford it. */
+/** Whether the text has a reference, valid or not. */
 export const hasReference = (text: string): boolean => text.search(REFERENCE) !== -1;
 
 export function* findReferences(text: string): Generator<Reference & { readonly index: number }> {
@@ -89,9 +89,7 @@ export function* findCallbackReferences(callback: CallbackTexts, scope: Variable
 }
 
 /** Returns the first name that is written without `run.`, as in `${date}`. */
-export function findBareName(callback: CallbackTexts, scope: VariableScope): string | undefined {
-  return listCoveredTexts(callback, scope).flatMap((text) => BARE_NAME.exec(text)?.[1] ?? [])[0];
-}
+export const findBareName = (text: string): string | undefined => BARE_NAME.exec(text)?.[1];
 
 /** Returns the first reference to a local date or time of day. */
 export function findLocalReference(callback: CallbackTexts, scope: VariableScope): Reference | undefined {

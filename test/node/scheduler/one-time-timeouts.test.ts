@@ -34,7 +34,7 @@ test('an alert that gets no response is repeated after 30 seconds', async () => 
 });
 
 for (const [featureLevel, expected] of [
-  [OLDEST_RUNNING_LEVEL, [undefined, '10m']],
+  [OLDEST_RUNNING_LEVEL, ['automatic', '10m']],
   [ENTRY_VERSION, ['explicit', undefined]],
 ] as const) {
   test(`every write accepts 30s, which a one-time task stores only after an upgrade: level ${featureLevel}`, async () => {
@@ -44,6 +44,9 @@ for (const [featureLevel, expected] of [
       [null, 'POST', '/v1/tasks/bulk', { tasks: [{ ...REMINDER, ...SHORT, key: 'k' }] }],
       [null, 'PUT', PATH, { ...REMINDER, ...SHORT }],
       [REMINDER, 'PUT', PATH, { ...REMINDER, ...EXPLICIT }],
+      [REMINDER, 'PUT', PATH, { ...REMINDER, ...SHORT }],
+      // The Go SDK sends this back if it has read the task from a node of the previous release.
+      [daily, 'PUT', PATH, { ...daily, ...SHORT }],
       [{ ...REMINDER, timeout: '1m' }, 'PUT', PATH, { ...REMINDER, ...SHORT }],
       [REMINDER, 'PATCH', PATH, SHORT],
       [{ ...daily, ...SHORT }, 'PATCH', PATH, { schedule: 'in 1 hour' }],

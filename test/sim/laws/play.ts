@@ -176,7 +176,9 @@ export class Play {
     const timing =
       key === 'b' && b !== null ? { schedule: schedules[b.schedule], after: ['a'] } : { schedule: schedules.same };
     // The memory cluster has no signing secret for workers.
-    const target = isJob ? { ...jobFieldsOf(key), signature: undefined } : { callback: callbackOf(key) };
+    const target = isJob
+      ? { ...jobFieldsOf(key), signature: undefined }
+      : { callback: callbackOf(key), variables: fields.variables ?? 'off' };
     return this.resolveTimes({ ...fields, ...timing, ...target });
   }
 

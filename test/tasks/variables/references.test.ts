@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { UTC_ZONE } from '../../../src/schedule/zones/time-zone.ts';
+import { findLiteralPlaceholders } from '../../../src/tasks/callbacks/literal-placeholders.ts';
 import { checkReferences } from '../../../src/tasks/variables/check-references.ts';
 import { expandCallback } from '../../../src/tasks/variables/expand.ts';
-import { findMissingScope } from '../../../src/tasks/variables/variable-warnings.ts';
 
 const URL = 'https://shop.example/';
 const FACTS = { id: '7-1', nominalMs: Date.UTC(2027, 0, 4), zone: UTC_ZONE };
@@ -46,9 +46,18 @@ test('only a whole JSON string becomes a number, and an encoded reference is rep
 });
 
 // A quadratic scan of these bodies would take hours.
-for (const piece of ['${run.', '${run', '%24%7brun%3a', '"${run.unix+a', '"${run.unix:numbe ', ' ', `\${run.x}`])
+for (const piece of [
+  '${run.',
+  '${run',
+  '${secret:a',
+  '%24%7brun%3a',
+  '"${run.unix+a',
+  '"${run.unix:numbe ',
+  ' ',
+  `\${run.x}`,
+])
   test(`1 MiB of ${JSON.stringify(piece)} is scanned, and stays as it is`, () => {
     const callback = toCallback(piece.repeat(2 ** 20 / piece.length));
-    assert.equal(findMissingScope({ name: null, callback }), null);
+    assert.deepEqual([...findLiteralPlaceholders({ callback })], []);
     assert.equal(expandCallback(callback, 'all', FACTS).body, callback.body);
   });

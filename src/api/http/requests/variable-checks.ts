@@ -77,7 +77,7 @@ function checkExpandedSize(callback: CallbackTexts, scope: VariableScope): strin
 }
 
 /** The kind of a schedule depends only on its text. The leader refuses an invalid one. */
-function isOneTime({ schedule }: RequestedTiming, before: TaskDefinition | undefined): boolean {
+export function isOneTime({ schedule }: RequestedTiming, before: TaskDefinition | undefined): boolean {
   if (schedule === undefined) return before?.schedule.kind === 'once';
   const parsed = parseSchedule(schedule, LENIENT_CONTEXT);
   return parsed.ok && parsed.value.kind === 'once';

@@ -11,7 +11,6 @@ import { scopePath } from '../../components/namespace.tsx';
 import { describeAttempt } from '../../runs/run-labels.ts';
 import { useDefaultRecipientLabel } from '../alert-recipient.tsx';
 import { toOnFailure } from './alert-form.ts';
-import { PlaceholderWarnings } from './placeholder-warnings.tsx';
 import { type AlertTest, type AlertTestResult, sendTestAlert } from './send-test-alert.ts';
 import { type FieldsProps, findErrorUnderPath } from './task-form.ts';
 
@@ -45,7 +44,6 @@ export function AlertFields({ client, namespace, form, change, problems }: Alert
         value={form.alertTo}
         onValue={(value) => change({ alertTo: value })}
       />
-      <PlaceholderWarnings onFailure={{ url }} />
       {url === null ? null : <AlertOptions isMail={isMailUrl(url)} form={form} change={change} problems={problems} />}
       <InputField
         label={TASK_FIELDS.alert_after.label}

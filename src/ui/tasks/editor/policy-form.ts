@@ -66,7 +66,7 @@ export const DEFAULT_TIMEOUT_TEXT = TASK_FIELDS.timeout.show(undefined);
 /** Returns the form values of a task. Unset fields get their defaults. */
 export function toPolicyForm(task: Task): PolicyForm {
   const form = formOf(({ name, defaultText }) => formatFieldValue(task[name]) || defaultText);
-  const hasDefaultTimeout = task.timeout === DEFAULT_TIMEOUT_TEXT && task.timeout_kind === undefined;
+  const hasDefaultTimeout = task.timeout === DEFAULT_TIMEOUT_TEXT && task.timeout_kind !== 'explicit';
   return hasDefaultTimeout ? { ...form, timeout: '' } : form;
 }
 

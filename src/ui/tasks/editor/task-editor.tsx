@@ -22,7 +22,6 @@ import { type ConcurrentChange, keepSaveWarnings, loadDraft, rebaseDraft, saveDr
 import { describeDefaultTimeout, formatPolicyPlaceholder, isForWorker } from './editor-defaults.ts';
 import { findScheduleSource, INHERITED_POLICIES } from './inherited-schedule.ts';
 import { NextValues } from './next-values.tsx';
-import { PlaceholderWarnings } from './placeholder-warnings.tsx';
 import { POLICY_FIELDS } from './policy-form.ts';
 import {
   buildCreateRequest,
@@ -469,7 +468,6 @@ function CallbackFields({ client, form, change, problems }: FieldsProps & { read
         value={form.body}
         onValue={(value) => change({ body: value })}
       />
-      <PlaceholderWarnings name={form.name} callback={{ url: form.url.trim(), body: form.body }} />
       <TextAreaField
         label="Headers"
         problem={findErrorUnderPath(problems, '/callback/headers')}

@@ -28,6 +28,8 @@ export interface TaskForm extends PolicyForm, AlertForm {
   readonly backoffMax: string;
   /** The timeout that createTask computed. Empty if there is none, or if the user has made it explicit. */
   readonly automaticTimeout: string;
+  /** The value of `variables` with which the user has chosen to send a placeholder literally, or empty. */
+  readonly confirmedVariables: string;
 }
 
 export interface FieldsProps {
@@ -58,6 +60,7 @@ export const DEFAULT_TASK_FORM: TaskForm = {
   backoff: '1s',
   backoffMax: '20m',
   automaticTimeout: '',
+  confirmedVariables: '',
   ...DEFAULT_POLICIES,
   ...toAlertForm(null),
 };
@@ -94,6 +97,7 @@ export function buildCreateRequest(typed: TaskForm): DraftRequest {
     retry.length === 0 ? null : ['retry', retry],
     ...diffField('on_failure', null, toOnFailure(form)),
     ...diffPolicyFields(form, DEFAULT_TASK_FORM),
+    confirmVariables(form, DEFAULT_TASK_FORM),
     keepsAutomaticTimeout(form) ? ['timeout_kind', text('automatic')] : null,
   ]);
   return { text: formatMembers(request), problems };
@@ -128,10 +132,15 @@ export function buildUpdateRequest(typed: TaskForm, stored: TaskForm): DraftRequ
     retry.length === 0 ? null : ['retry', retry],
     ...diffField('on_failure', toOnFailure(before), toOnFailure(form)),
     ...diffPolicyFields(form, before),
+    confirmVariables(form, before),
     changed('automaticTimeout') ? ['timeout_kind', text('explicit')] : null,
   ]);
   return { text: formatMembers(request), problems: validateForm(form) };
 }
+
+/** A request that names `variables` may add any placeholder, so an unchanged value is sent only if it is confirmed. */
+const confirmVariables = ({ variables, confirmedVariables }: TaskForm, before: TaskForm): Member | null =>
+  variables === confirmedVariables && variables === before.variables ? ['variables', text(variables)] : null;
 
 const PREVIEW_COUNT = 5;
 
@@ -166,6 +175,7 @@ export function buildPreviewRequest(
 
 export function toTaskForm(task: TaskWithBody): TaskForm {
   const { callback, retry } = task;
+  const policies = toPolicyForm(task);
   return {
     namespace: task.namespace ?? '',
     name: task.name ?? '',
@@ -180,8 +190,9 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
     attempts: String(retry.attempts),
     backoff: retry.backoff,
     backoffMax: retry.backoff_max,
-    automaticTimeout: task.timeout_kind === 'automatic' ? task.timeout : '',
-    ...toPolicyForm(task),
+    automaticTimeout: task.timeout_kind === 'automatic' ? policies.timeout : '',
+    confirmedVariables: '',
+    ...policies,
     ...toAlertForm(task.on_failure),
   };
 }

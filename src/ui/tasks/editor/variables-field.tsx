@@ -1,4 +1,5 @@
 import { TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import { Button } from '../../components/button.tsx';
 import { SelectField } from '../../components/field.tsx';
 import { isForWorker } from './editor-defaults.ts';
 import type { FieldsProps } from './task-form.ts';
@@ -34,21 +35,29 @@ const Reference = () => (
 /** Selects where the variables of the callback are replaced, and names them. */
 export function VariablesField({ form, change, problems }: FieldsProps) {
   const isOff = form.variables === 'off';
+  const problem = problems['/variables'];
   // A worker takes no variables. The field stays visible if it is set, so that it can be cleared.
-  if (isForWorker(form) && isOff) return null;
+  if (isForWorker(form) && isOff && problem === undefined) return null;
   return (
-    <SelectField
-      label="Variables"
-      problem={problems['/variables']}
-      hint={isOff ? <Example /> : <Reference />}
-      value={form.variables}
-      onValue={(variables) => change({ variables })}
-    >
-      {Object.entries(TASK_FIELDS.variables.choiceLabels).map(([value, meaning]) => (
-        <option key={value} value={value}>
-          {meaning}
-        </option>
-      ))}
-    </SelectField>
+    <>
+      <SelectField
+        label="Variables"
+        problem={problem}
+        hint={isOff ? <Example /> : <Reference />}
+        value={form.variables}
+        onValue={(variables) => change({ variables })}
+      >
+        {Object.entries(TASK_FIELDS.variables.choiceLabels).map(([value, meaning]) => (
+          <option key={value} value={value}>
+            {meaning}
+          </option>
+        ))}
+      </SelectField>
+      {problem?.startsWith('is required') ? (
+        <div class="buttons">
+          <Button onClick={() => change({ confirmedVariables: form.variables })}>Send the text as it is</Button>
+        </div>
+      ) : null}
+    </>
   );
 }

@@ -169,7 +169,7 @@ function addThirdStep(after: readonly StepKey[], fields: Fields): Variation {
     async write(play, method, path, body) {
       const reply = await play.ask(method, path, body);
       if (method === 'PUT' && path === pathOf('b') && isAccepted(reply)) {
-        const definition = { ...fields, after, callback: callbackOf('c') };
+        const definition = { variables: 'off', ...fields, after, callback: callbackOf('c') };
         assertAccepted(await play.ask('PUT', pathOf('c'), definition), 'the third step');
       }
       return reply;

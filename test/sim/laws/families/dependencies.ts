@@ -47,7 +47,7 @@ type Frequency = 'once' | 'daily';
 export function addDoneUpstream({ startDate }: Scenario, frequency: Frequency) {
   const start = new Date(startDate);
   const days = frequency === 'daily' ? '* *' : `${start.getUTCDate()} ${start.getUTCMonth() + 1}`;
-  const upstream = { schedule: `0 0 ${days} *`, misfire: 'all', callback: callbackOf(UPSTREAM_KEY) };
+  const upstream = { schedule: `0 0 ${days} *`, misfire: 'all', callback: callbackOf(UPSTREAM_KEY), variables: 'off' };
   return {
     prepare: async (play) => assertAccepted(await play.ask('PUT', pathOf(UPSTREAM_KEY), upstream), 'the upstream task'),
     define: (task, key) => (key === 'a' ? { ...task, after: [UPSTREAM_KEY] } : task),

@@ -178,7 +178,7 @@ const putForgets: Law<'schedule' | 'other'> = {
     trial.play({}, async (play) => {
       for (const key of play.keys) {
         const timing = key === 'a' ? { schedule: play.cadence[which] } : { after: ['a'] };
-        const definition = { ...timing, callback: callbackOf(key) };
+        const definition = { ...timing, callback: callbackOf(key), variables: 'off' };
         const created = await play.ask<Task>('PUT', pathOf(`new-${key}`), definition);
         const replaced = await play.ask<Task>('PUT', pathOf(key), definition);
         assertAccepted(replaced, `the PUT of ${key}`);

@@ -8,7 +8,7 @@ import { assertProblem, createTestServer, jsonBodyOf, type TestServer } from '..
 
 const TASK = { schedule: '@daily', callback: { url: 'https://example.com/cron' } };
 const PATH = '/v1/tasks/key:k';
-const ABSENT = { timeout: '30s', timeout_kind: undefined };
+const ABSENT = { timeout: '30s', timeout_kind: 'automatic' };
 const MARKED = { timeout: '10m', timeout_kind: 'automatic' };
 const EXPLICIT_DEFAULT = { timeout: '30s', timeout_kind: 'explicit' };
 const EXPLICIT = { timeout: '10m', timeout_kind: undefined };
@@ -36,15 +36,37 @@ async function create(kind: (typeof KINDS)[number], server = createTestServer())
   return server;
 }
 
-test('a PUT of the timeout that was read keeps its kind, even from a client that drops timeout_kind', async () => {
+test('a PUT of the timeout that was read keeps its kind', async () => {
   for (const kind of KINDS) {
     const server = await create(kind);
     const { version } = jsonBodyOf(await server.inject('GET', PATH));
     assert.equal(await write(server, 'PUT', kind), version);
-    assert.equal(await write(server, 'PUT', { timeout: kind.timeout }), version);
-    await write(server, 'PUT', { timeout: kind.timeout, schedule: '@hourly' });
+    await write(server, 'PUT', { ...kind, schedule: '@hourly' });
+    assert.deepEqual(await read(server), kind);
+    if (kind === ABSENT) continue;
+    await write(server, 'PUT', { timeout: kind.timeout });
     assert.deepEqual(await read(server), kind);
   }
+});
+
+test('a PUT or a task file that adds 30s sets 30 seconds', async (t) => {
+  const server = await create(ABSENT);
+  await write(server, 'PUT', { timeout: '30s' });
+  assert.deepEqual(await read(server), EXPLICIT_DEFAULT);
+  const { api, url } = await startInMemoryNode(t);
+  await create(ABSENT, api);
+  const file = join(createTemporaryDirectory(t), 'tasks.json');
+  writeFileSync(file, JSON.stringify({ tasks: [{ ...TASK, key: 'k', timeout: '30s' }] }));
+  assert.match((await runCliInProcess(['apply', file, '--server', url])).out, /1 changed/);
+  assert.deepEqual(await read(api), EXPLICIT_DEFAULT);
+  assert.match((await runCliInProcess(['apply', file, '--server', url])).out, /1 unchanged/);
+});
+
+test('an automatic timeout that was read from a list stays automatic in a copy', async () => {
+  const server = await create(ABSENT);
+  const [{ timeout, timeout_kind }] = JSON.parse((await server.inject('GET', '/v1/tasks')).text).items;
+  const copy = await server.inject('POST', '/v1/tasks', { json: { ...TASK, timeout, timeout_kind } });
+  assert.equal(jsonBodyOf(copy).automatic_timeout, '10m');
 });
 
 test('each kind can become explicit with the same value, or return to the default', async () => {
@@ -58,6 +80,9 @@ test('each kind can become explicit with the same value, or return to the defaul
       ['PATCH', { timeout: null }, ABSENT],
       ['PUT', { ...kind, timeout: null }, ABSENT],
       ['PUT', {}, ABSENT],
+      ['PUT', ABSENT, ABSENT],
+      ['PATCH', ABSENT, ABSENT],
+      ['PUT', { timeout_kind: 'automatic' }, ABSENT],
     ] as const) {
       const server = await create(kind);
       await write(server, method, fields);

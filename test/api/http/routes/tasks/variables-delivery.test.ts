@@ -74,10 +74,10 @@ test('a signed request has its values, and the run shows it after any edit', asy
   }
 });
 
-test('without variables, a request and its record keep their text', async (t) => {
+test('with variables off, a request and its record keep their text', async (t) => {
   const { put, patch, succeed, clock, target } = await startVariables(t);
   const body = { day: `\${run.date}`, at: `\${run.unix:number}` };
-  await put('day', { ...NIGHTLY, variables: undefined, callback: { url: `${target.url}/r?d=\${run.date}`, body } });
+  await put('day', { ...NIGHTLY, variables: 'off', callback: { url: `${target.url}/r?d=\${run.date}`, body } });
   await clock.advance('2027-03-02T01:00:00Z');
   assert.deepEqual([target.received[0]?.path, target.received[0]?.body], [`/r?d=\${run.date}`, JSON.stringify(body)]);
   await patch('day', { variables: 'all' });

@@ -114,6 +114,6 @@ test('during an upgrade, an update cannot turn on the variables of a stored run.
   const node = await startNode({ dataDir: null, settings: { feature_level: 19 } });
   t.after(() => node.stop());
   const callback = { url: `http://127.0.0.1:9000/\${run.previous.time}` };
-  await node.client.put('day', { schedule: '@yearly', starts_at: '2099-01-01T00:00:00Z', callback });
+  await node.client.put('day', { schedule: '@yearly', starts_at: '2099-01-01T00:00:00Z', callback, variables: 'off' });
   await assert.rejects(node.client.update({ key: 'day' }, { variables: 'url' }), /finish the upgrade first/);
 });
