@@ -7,9 +7,11 @@ import { EXEMPTIONS, ExemptionCounter, formatExemptions } from './exemptions.ts'
 
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
-test('every exemption stands for a row of the known issues or of the exceptions to a guarantee', () => {
-  const pages = ['docs/known-issues.md', 'docs/guarantees.md', 'docs/upgrade-notes.md'].map(read).join('');
-  const withoutRow = Object.entries(EXEMPTIONS).filter(([, { symptom }]) => !pages.includes(`\n| ${symptom} |`));
+test('every exemption stands for a row or an item of the manual', () => {
+  const pages = globSync('docs/*.md', { cwd: ROOT }).map(read).join('');
+  const withoutRow = Object.values(EXEMPTIONS).filter(
+    ({ symptom }) => !pages.includes(`\n| ${symptom} |`) && !pages.includes(`\n- **${symptom}.**`),
+  );
   assert.deepEqual(withoutRow, []);
 });
 

@@ -109,11 +109,6 @@ export const EXCEPTIONS = {
     page: 'tasks.md',
     quote: 'The next `PUT` or `apply` recreates it if it has due times left.',
   },
-  unlistedMissedRun: {
-    page: 'known-issues.md',
-    quote: 'The run could not reach its target, and `overlap: replace` cancelled it',
-  },
-  unlistedRunOfPausedTask: { page: 'known-issues.md', quote: 'An overdue run of a paused task is not listed' },
   missingUpstreamHasGrace: {
     page: 'dependencies.md',
     quote: 'Fails its runs with `upstream_missing` after ten seconds, until a new task has the key',

@@ -28,9 +28,6 @@ async function checkReport(play: Play, key: string): Promise<void> {
 
   check(isActive(task) || task.open_executions > 0 || report.pending === 0, 'has ended');
   if (isExcused('historyAppliesAtOnce', task.history !== null)) return;
-  if (isExcused('unlistedMissedRun', task.overlap === 'replace')) return;
-  const isOnlyOverdue = task.state === 'paused' && report.outcomes.changed === report.missed;
-  if (isExcused('unlistedRunOfPausedTask', isOnlyOverdue)) return;
   const { json: missed } = await play.ask<Page<MissedRuns>>(
     'GET',
     `/v1/missed?since=${toTimestamp(play.startMs)}&task_id=${task.id}`,

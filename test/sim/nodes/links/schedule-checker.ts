@@ -74,7 +74,7 @@ export class ScheduleChecker extends InvariantChecker {
     }
   }
 
-  /** The ledger lists overdue times by the new calendar ("Edits while runs are waiting" in docs/known-issues.md). */
+  /** The ledger lists overdue times by the new calendar ("Edits while runs wait" in docs/schedules.md). */
   #becameDayOffWhileOverdue(task: ModelTask, dueAtMs: number): boolean {
     const spans = this.#overdueAtCalendarChanges.get(task) ?? [];
     return spans.some(({ fromMs, throughMs }) => {
