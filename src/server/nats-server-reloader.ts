@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { fingerprintFiles, StableFiles } from '../lib/base/file-changes.ts';
+import { fingerprintFiles, StableFiles } from '../api/http/connections/file-changes.ts';
 import type { InitFiles } from './init-files.ts';
 import { type NatsServerFiles, readNatsServerFiles } from './nats-server-files.ts';
 

@@ -1,5 +1,14 @@
 import { toNamespacedKey } from '../../tasks/namespaced-key.ts';
-import type { ExportedTask } from './export.ts';
+import type { JsonObject } from './task-files.ts';
+
+export interface ExportedTask {
+  readonly key: string;
+  readonly isRecurring?: boolean;
+  /** The fields of a create request, excluding fields with default values and the callback body. */
+  readonly fields: JsonObject & { readonly callback: JsonObject };
+  /** The callback body as JSON text, exactly as the node stores it, or null if there is no body. */
+  readonly body: string | null;
+}
 
 export const listUpstreamKeys = ({ fields: { after } }: ExportedTask): readonly string[] =>
   Array.isArray(after) ? after : [];

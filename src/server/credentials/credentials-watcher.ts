@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import type { Logger } from 'pino';
+import { fingerprintFiles, StableFiles } from '../../api/http/connections/file-changes.ts';
 import { CERTIFICATE_POLL_INTERVAL_MS } from '../../api/http/limits.ts';
-import { fingerprintFiles, StableFiles } from '../../lib/base/file-changes.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type {
   CallbackCredentials,

@@ -6,10 +6,10 @@ import type { Socket } from 'node:net';
 import { isIP } from 'node:net';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import type { Clock, Timer } from '../../../lib/base/clock.ts';
-import { fingerprintFiles, StableFiles } from '../../../lib/base/file-changes.ts';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { CERTIFICATE_POLL_INTERVAL_MS, type ConnectionLimits } from '../limits.ts';
 import { apiError } from '../responses/api-error.ts';
+import { fingerprintFiles, StableFiles } from './file-changes.ts';
 import { closeWithError } from './malformed.ts';
 
 /** The TLS certificate files of the HTTP server. They are reloaded when they change. */
