@@ -57,7 +57,7 @@ function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<st
     callback: { method: String(method).toUpperCase(), ...request },
   };
   for (const field of changed) add(field, withDefaults[field] ?? null);
-  if (changed.includes('timeout')) add('timeout_kind', task.timeout_kind ?? null);
+  if (changed.includes('timeout')) add('timeout_kind', task.timeout_kind ?? (task.timeout == null ? null : 'explicit'));
   const body = extractRawJson(json, ['callback', 'body']);
   if (body !== null && changed.includes('callback')) values.set('callback.body', minifyJson(body));
   return values;

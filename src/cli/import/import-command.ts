@@ -61,12 +61,6 @@ export async function importTasks(
   }
   if (url === undefined)
     return printUsageError(terminal, formatMissingUrlError(sources.value.flatMap(({ parsed }) => parsed.entries)));
-  const [placeholder] = findLiteralPlaceholders({ callback: { url } });
-  if (placeholder !== undefined)
-    return printUsageError(
-      terminal,
-      `--url is invalid, because ${placeholder.subject} would be sent literally: remove it`,
-    );
 
   const hasSeveralFiles = files.length > 1;
   const documents: unknown[] = [];
@@ -148,9 +142,12 @@ async function importSource(
       line,
       `task ${task.id} runs this command at ${task.job.schedule} for a line that is no longer in the file, so both would run. Replace it with --prune, or use another --set if this is another ${IMPORT_KIND_LABELS[parsed.kind].noun}`,
     );
-  // Existing tasks keep their time zone, so only new lines can need that of the machine.
-  for (const line of fullPlan.missing)
+  // Existing tasks keep their time zone and their URL, so only new lines are checked.
+  const [placeholder] = findLiteralPlaceholders({ callback: { url } });
+  for (const line of fullPlan.missing) {
     if (!zone.ok && lacksTimeZone(line)) lineErrors.set(line, `${zone.error}, or add --timezone`);
+    if (placeholder) lineErrors.set(line, `${placeholder.subject} would be sent literally: remove it from --url`);
+  }
   const isAccepted = (line: ImportLine): boolean => !lineErrors.has(line);
   const plan = { ...fullPlan, missing: fullPlan.missing.filter(isAccepted) };
   const localErrors = [...lineErrors].map(([{ line }, reason]) => ({ line, reason }));

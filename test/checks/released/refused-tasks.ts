@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { runCliInProcess } from '../../cli/cli-harness.ts';
-import { sendJson, tryCreateTask } from '../../harness/client.ts';
+import { sendJson } from '../../harness/client.ts';
 import { startNodeProcess } from '../../harness/node-process.ts';
 import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
@@ -56,7 +56,7 @@ export async function checkRefusedTasks(t: TestContext, { directory, released, c
   };
   await assertAllRun();
   for (const { request } of tasks) {
-    assert.equal((await tryCreateTask(url, { ...request, key: 'new' })).status, 422, request.key);
+    await assert.rejects(sendJson('POST', `${url}/v1/tasks`, { ...request, key: 'new' }), /sent literally|minutes/);
     await sendJson('PUT', `${url}/v1/tasks/key:${request.key}`, request);
     await run('task', 'update', request.key, '--description', 'edited');
     await run('task', 'pause', request.key);

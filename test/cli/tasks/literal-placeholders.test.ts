@@ -34,12 +34,18 @@ test('a placeholder needs --variables, and the export of its task applies to ano
 });
 
 test('an import keeps the text of a command, and refuses a variable in its URL', async (t) => {
-  const { url } = await startInMemoryNode(t);
+  const { api, url } = await startInMemoryNode(t);
   const crontab = join(createTemporaryDirectory(t), 'jobs.cron');
   writeFileSync(crontab, `0 0 * * * /bin/sync ${SECRET} ${DATE}\n`);
   const run = (...args: string[]) =>
     runCliInProcess(['task', 'import', crontab, '--timezone', 'UTC', '--server', url, ...args]);
   for (const target of [TARGET + DATE, 'https://$HOST/'])
-    assert.match((await run('--url', target, '--dry-run')).err, /--url is invalid.*would be sent literally/);
+    assert.match((await run('--url', target, '--dry-run')).err, /rejected: .*would be sent literally: remove it from --url/);
   assert.match((await run('--url', TARGET)).out, /1 created · 0 rejected/);
+
+  // An earlier release has accepted such a URL, and a deploy repeats its import.
+  const [{ id }] = JSON.parse((await api.inject('GET', '/v1/tasks')).text).items;
+  await api.inject('PATCH', `/v1/tasks/${id}`, { json: { callback: { url: TARGET + DATE }, variables: 'off' } });
+  const again = await run('--url', TARGET + DATE);
+  assert.equal(again.code, 0, again.err);
 });

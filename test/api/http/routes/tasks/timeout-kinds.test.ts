@@ -57,6 +57,8 @@ test('a PUT or a task file that adds 30s sets 30 seconds', async (t) => {
   await create(ABSENT, api);
   const file = join(createTemporaryDirectory(t), 'tasks.json');
   writeFileSync(file, JSON.stringify({ tasks: [{ ...TASK, key: 'k', timeout: '30s' }] }));
+  const planned = await runCliInProcess(['apply', file, '--dry-run', '--server', url]);
+  assert.match(planned.out, /timeout_kind +automatic +→ +explicit/);
   assert.match((await runCliInProcess(['apply', file, '--server', url])).out, /1 changed/);
   assert.deepEqual(await read(api), EXPLICIT_DEFAULT);
   assert.match((await runCliInProcess(['apply', file, '--server', url])).out, /1 unchanged/);
