@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkVariables } from '../../../src/api/http/requests/variable-checks.ts';
+import { checkNewOffsets } from '../../../src/api/http/requests/variable-checks.ts';
 import type { TaskDefinition } from '../../../src/tasks/task.ts';
 
 /** `<year-1m>` stands for that variable. */
@@ -10,7 +10,7 @@ const toCallback = (path: string) => ({
   headers: {},
   body: null,
 });
-const check = (path: string) => checkVariables(toCallback(path), 'url', { schedule: '@daily' });
+const check = (path: string) => checkNewOffsets({ callback: toCallback(path), variables: 'url' });
 
 for (const [path, message] of [
   ['<year-1m>-<month-1m>', /run\.year-1m\}, in which m means minutes: write mo/],
@@ -38,10 +38,12 @@ for (const path of [
 ])
   test(`${path} is accepted`, () => assert.equal(check(path), null));
 
-test('a stored task with such an offset is refused only when its callback or its scope is written', () => {
-  const callback = toCallback('<month-1m>');
-  const before = { callback, variables: 'url', schedule: { kind: 'cron' } } as TaskDefinition;
-  assert.equal(checkVariables(callback, 'url', {}, before), null);
-  assert.notEqual(checkVariables({ ...callback }, 'url', {}, before), null);
-  assert.notEqual(checkVariables(callback, 'all', {}, before), null);
+test('a stored task can be written again with its offset, but gets no other one', () => {
+  const before = { callback: toCallback('<month-1m>'), variables: 'url' } as TaskDefinition;
+  const write = (path: string, stored = before) =>
+    checkNewOffsets({ callback: toCallback(path), variables: 'url' }, stored);
+  assert.equal(write('<month-1m>'), null);
+  assert.equal(write('v2/<month-1m>'), null);
+  assert.notEqual(write('<month-2m>'), null);
+  assert.notEqual(write('<month-1m>', { callback: before.callback } as TaskDefinition), null);
 });

@@ -1,4 +1,4 @@
-/** Refuses a write that adds a placeholder which would be sent literally, unless the write names `variables`. */
+/** Refuses a write that adds a mistaken offset, or a placeholder that would be sent literally without being asked to. */
 
 import type { Reader } from '../../../node/service/reads/dispatcher.ts';
 import { findLiteralPlaceholders, type Placeholder } from '../../../tasks/callbacks/literal-placeholders.ts';
@@ -6,7 +6,7 @@ import type { TaskChanges, TaskDraft } from '../../../tasks/decide/command.ts';
 import { isJobPayload } from '../../../tasks/jobs/job-type.ts';
 import type { TaskDefinition } from '../../../tasks/task.ts';
 import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
-import { isOneTime } from './variable-checks.ts';
+import { checkNewOffsets, isOneTime } from './variable-checks.ts';
 
 const identify = ({ subject, text }: Placeholder): string => `${subject} ${text}`;
 
@@ -29,7 +29,8 @@ function checkAdded(
   request: TaskChanges,
   before: TaskDefinition | undefined,
 ): ApiError | null {
-  if (findLiteralPlaceholders(after).next().done === true) return null;
+  const offsetError = checkNewOffsets(after, before);
+  if (offsetError !== null || findLiteralPlaceholders(after).next().done === true) return offsetError;
   // A job's payload and the body of a one-time task often contain the text of an application's users.
   const isUserText = isJobPayload(after.name, after.callback.body ?? '') || isOneTime(request, before);
   const checked = isUserText ? { ...after, callback: { ...after.callback, body: null } } : after;

@@ -46,12 +46,7 @@ export function checkVariables(
   before?: TaskDefinition,
 ): ApiError | null {
   if (scope == null || scope === 'off') return null;
-  // A task that an earlier release has stored with such offsets can still be edited otherwise.
-  const isUntouched = callback === before?.callback && scope === before.variables;
-  const problem =
-    checkReferences(callback, scope) ??
-    (isUntouched ? null : checkOffsets(callback, scope)) ??
-    checkExpandedSize(callback, scope);
+  const problem = checkReferences(callback, scope) ?? checkExpandedSize(callback, scope);
   if (problem !== null) return fieldError('validation_failed', '/variables', problem);
   const previous = findPreviousReference(callback, scope);
   if (previous !== undefined && isOneTime(timing, before))
@@ -64,6 +59,17 @@ export function checkVariables(
   if (local === undefined || !isOneTime(timing, before) || hasChosenUtc(timing, before)) return null;
   const message = `must be "UTC" for ${local.text}, because a one-time task has no time zone: for a local date, write the date itself`;
   return fieldError('validation_failed', '/timezone', message);
+}
+
+/** A task that an earlier release has stored with a mistaken offset can be written again with it. */
+export function checkNewOffsets(
+  { callback, variables }: { readonly callback: CallbackTexts; readonly variables?: TaskDraft['variables'] },
+  before?: TaskDefinition,
+): ApiError | null {
+  const problem = variables == null || variables === 'off' ? null : checkOffsets(callback, variables);
+  if (problem === null || (before?.variables && problem === checkOffsets(before.callback, before.variables)))
+    return null;
+  return fieldError('validation_failed', '/variables', problem);
 }
 
 /** A signed request is checked again before it is sent, and would then fail at every run. */

@@ -67,6 +67,11 @@ test('a variable in a host, or without "run." in a URL, is refused even with "va
     for (const text of await writeEverywhere(fields)) assert.match(text, /would be sent literally: write/);
 });
 
+test('every write refuses a mistaken offset', async () => {
+  for (const text of await writeEverywhere({ callback: { url: `${url}\${run.month-1m}` }, variables: 'url' }))
+    assert.match(text, /write mo for months/);
+});
+
 test('the text of users and of shells is accepted', async () => {
   for (const fields of [
     { callback: { url, body: `echo \${secret:-x} \${secret:0:4} \${run:-1} \${date} \${HOME}` } },
