@@ -40,8 +40,12 @@ test('an import keeps the text of a command, and refuses a variable in its URL',
   const run = (...args: string[]) =>
     runCliInProcess(['task', 'import', crontab, '--timezone', 'UTC', '--server', url, ...args]);
   for (const target of [TARGET + DATE, 'https://$HOST/'])
-    assert.match((await run('--url', target, '--dry-run')).err, /rejected: .*would be sent literally: remove it from --url/);
+    assert.match(
+      (await run('--url', target, '--dry-run')).err,
+      /rejected: .*would be sent literally: remove it from --url/,
+    );
   assert.match((await run('--url', TARGET)).out, /1 created · 0 rejected/);
+  assert.doesNotMatch((await run('--url', TARGET)).err, /variables/);
 
   // An earlier release has accepted such a URL, and a deploy repeats its import.
   const [{ id }] = JSON.parse((await api.inject('GET', '/v1/tasks')).text).items;
