@@ -28,7 +28,7 @@ const REQUESTS = {
   Timing: "Omit<PreviewNewTaskRequest, 'automatic_timeout' | 'failed_runs'>",
   Report: 'ReportExecutionRequest',
   BackfillRange: "Omit<BackfillTaskRequest, 'limit' | 'dry_run'>",
-  FailureFilter: "Omit<RetryDeadLettersRequest['filter'], 'all'>",
+  FailureSelection: "Omit<RetryDeadLettersRequest['filter'], 'all'>",
 };
 /** Query parameters are strings, so only their names are compared. */
 const QUERIES = { TaskFilter: 'listTasks', FailureFilter: 'listFailureGroups', ExecutionFilter: 'listAllExecutions' };
