@@ -43,6 +43,7 @@ interface DocumentedRoute {
  * documents it.
  */
 const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
+  'an action takes a whole name': [/\/filter\/name is only a part of/, /The whole name of the task/],
   'type 2 does not repeat': [/format repeats/, /`2` is refused if that repeats/],
   'a backfill range parses': [/\/(from|to) must be a duration such as 30d/, /a duration before now/],
   'the time of a chain parses': [/\/at must be a duration such as 30d/, /one of `times`, or its date/],
