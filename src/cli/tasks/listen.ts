@@ -148,7 +148,7 @@ async function listenAsReceiver(
       url: servers,
       name,
       token: token ?? undefined,
-      namespace: namespace ?? undefined,
+      namespace,
       concurrency: RECEIVER_CONCURRENCY,
       onError(message, status) {
         terminal.err(escapeControlCharacters(message));
