@@ -29,11 +29,14 @@ test('handler() runs signed jobs over HTTP, and rejects all other requests', asy
       return { value: 2 * data };
     },
   });
-  const shop = node.client.app('shop', { double }, { endpoint: { url, signature: 'shop' } });
+  const unstored = defineJob('unstored', { run: ({ data }: JobRun<number>) => 'x'.repeat(data) || 1n });
+  const shop = node.client.app('shop', { double, unstored }, { endpoint: { url, signature: 'shop' } });
   const handle = shop.handler({ secret: [OTHER_SECRET, `whsec_${SECRET}`], onError: () => {} });
 
   assert.deepEqual(await (await shop.double.enqueue(21)).result(), { value: 42 });
   await assert.rejects((await shop.double.enqueue(-1)).result(), /failed: negative/);
+  for (const length of [0, 2_000_000])
+    await assert.rejects((await shop.unstored.enqueue(length)).result(), { code: 'result_not_stored' });
 
   const body = '{"job":"double","data":1}';
   const send = async ({ secret = SECRET, at = new Date(), signed = body, sent = signed }: SignedRequest) => {
