@@ -8,6 +8,15 @@ import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { until } from '../harness/wait.ts';
 import { startCallbackTarget } from './callback-target.ts';
 
+test('a new node is refused without its secrets', async () => {
+  const start = async (settings: Readonly<Record<string, string>>) =>
+    (await startNode({ dataDir: null, settings })).stop();
+  await assert.rejects(start({ signature: 'billing' }), /callbacks cannot be signed/);
+  await assert.rejects(start({ secrets_dir: join(import.meta.filename, 'missing') }), /secrets_dir .* does not exist/);
+  const secrets = { billing: Buffer.alloc(32, 7).toString('base64') };
+  await (await startNode({ dataDir: null, settings: { signature: 'billing' }, secrets })).stop();
+});
+
 test('an existing node starts without its secrets, and reports that to on_failure_url until they exist', async (t) => {
   const root = mkdtempSync(join(tmpdir(), 'xcron-default-alerts-'));
   const [dataDir, secretsDir] = [join(root, 'data'), join(root, 'secrets')];

@@ -1,12 +1,8 @@
 import { resolve } from 'node:path';
-import { readCertificate } from '../../api/http/connections/certificates.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { SHORT_STOP_TIMEOUT_MS } from '../../node/limits.ts';
 import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { SENDER_NODE } from '../../raft/types.ts';
-import { loadPeeringSettings } from '../../server/config/configuration.ts';
-import { getCertificateFiles } from '../../server/config/configuration-rules.ts';
-import { readAsciiParts } from '../../server/config/read-text-file.ts';
 import { SETTING_NAMES, toCliFlag } from '../../server/config/settings.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { type ApiClient, createApiClient } from '../client/api-client.ts';
@@ -14,7 +10,7 @@ import { openClient, printUsageError } from '../client/server-options.ts';
 import { scheduleForcedExit } from '../process-exit.ts';
 import { generateToken, readOrCreateToken, TOKEN_FILE_NAME } from '../serve/node-token.ts';
 import { trustOwnIssuer } from '../serve/own-issuer.ts';
-import { type Configuration, loadConfigurationOrReport } from '../serve/print-problems.ts';
+import { loadConfigurationOrReport } from '../serve/print-problems.ts';
 import { checkNode, startCheckedNode } from '../serve/serve.ts';
 import type { CronOptions } from './cron-options.ts';
 
@@ -57,8 +53,7 @@ export async function checkEmbeddedNode(options: CronOptions, context: CommandCo
   const placeholder = generateToken();
   const defaults = { apiToken: placeholder, stopTimeout: `${SHORT_STOP_TIMEOUT_MS}ms` };
   const configuration = loadConfigurationOrReport(options, environment, terminal, defaults);
-  if (configuration === null || !checkNode(configuration, context)) return null;
-  if (options.dryRun && !(await checkNodeFiles(configuration, context))) return null;
+  if (configuration === null || !(await checkNode(configuration, context, options.dryRun))) return null;
   const { values, sources } = configuration;
   const isAlone = values.peers.length === 0 && !values.join && values.role !== SENDER_NODE;
   const start: CronNode['start'] = async (run) => {
@@ -80,17 +75,4 @@ export async function checkEmbeddedNode(options: CronOptions, context: CommandCo
   const hasRelay = values.smtpUrl !== null && values.mailAllow.length > 0;
   const sendmail = chooseSendmail(options, sources.onFailureUrl !== 'default', hasRelay);
   return { sendmail, isNew: isAlone && !hasNodeData(values.dataDir), start };
-}
-
-/** Reads the files that a starting node reads. They may be pipes, so a start must not read them in advance. */
-async function checkNodeFiles(configuration: Configuration, context: CommandContext): Promise<boolean> {
-  const { CredentialsWatcher } = await import('../../server/credentials/credentials-watcher.ts');
-  const files = getCertificateFiles(configuration.values);
-  const problems = [
-    loadPeeringSettings(configuration, readAsciiParts),
-    files && readCertificate(files),
-    await CredentialsWatcher.open(configuration.values, context.environment),
-  ].flatMap((read) => (read?.ok === false ? read.error : []));
-  for (const problem of problems) context.terminal.err(`xcron: ${problem}`);
-  return problems.length === 0;
 }

@@ -37,6 +37,7 @@ export class CronProcess {
   readonly #options: CronProcessOptions;
   /** Passes the files to the runner. Null until it is connected, and once it is stopping. */
   #apply: (() => boolean) | null = null;
+  #hasRunRebootLines = false;
 
   /** Handles the reload signals at once, because they would end the process while its node starts. */
   constructor(options: CronProcessOptions) {
@@ -66,14 +67,12 @@ export class CronProcess {
     const runRebootLines = (): void => this.#runRebootLines(executor, api.namespace);
     // Only the stored lines show whether a misread zone fails the start.
     const mayFail = !system.zone.ok && system.misread !== null;
-    const connected = runner.connect(async (stored) => {
-      // A refusal would stop the schedules of an existing app.
-      const problem = stored?.size === 0 ? await this.#findMailProblem(api) : null;
-      if (problem !== null) await runner.stop(printUsageError(terminal, escapeControlCharacters(problem)));
-      else if (!mayFail) runRebootLines();
-    });
+    const connected = runner.connect(mayFail ? () => {} : runRebootLines);
     const stored = await Promise.race([connected, runner.stopped.then(() => null)]);
-    if (stored === null) return runner.stopped;
+    // A refusal would stop the schedules of an existing app.
+    const problem = stored?.size === 0 ? await this.#findMailProblem(api) : null;
+    if (problem !== null) void runner.stop(printUsageError(terminal, escapeControlCharacters(problem)));
+    if (stored === null || runner.isStopping) return runner.stopped;
     const zone = this.#chooseZone(stored);
     this.#apply = () => {
       const crontab = toCrontab(files.files, zone, options, print);
@@ -88,7 +87,7 @@ export class CronProcess {
       return crontab.ok;
     };
     if (!this.#apply()) void runner.stop(EXIT_CODES.usage);
-    else if (mayFail) runRebootLines();
+    else runRebootLines();
     const checks = setInterval(() => this.#apply !== null && files.check() && this.#apply(), OBSERVATION_INTERVAL_MS);
     return runner.stopped.finally(() => clearInterval(checks));
   }
@@ -101,6 +100,8 @@ export class CronProcess {
   }
 
   #runRebootLines(executor: LineExecutor, namespace: string | null): void {
+    if (this.#hasRunRebootLines) return;
+    this.#hasRunRebootLines = true;
     const { paths, files, app, options, print } = this.#options;
     const lines = listLines(files.files, () => {}).filter(({ schedule }) => schedule === null);
     const isDetached = options.seamlessRestart === true;

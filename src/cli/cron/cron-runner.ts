@@ -81,6 +81,10 @@ export class CronRunner {
     return this.#outcome.promise;
   }
 
+  get isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
   get #access(): ConnectOptions {
     const { api } = this.#options;
     return { url: api.servers, token: api.token ?? undefined, namespace: api.namespace ?? undefined };
@@ -88,12 +92,12 @@ export class CronRunner {
 
   /**
    * Waits for a node, and resolves to the stored lines. Resolves to null if the runner stops first, as it does if its
-   * token is refused. Otherwise `onTried` is called after the first try, whether or not a node has responded.
+   * token is refused. `onWaiting` is called if the first try fails for another reason.
    */
-  async connect(onTried: (stored: StoredLines | null) => Promise<void>): Promise<StoredLines | null> {
+  async connect(onWaiting: () => void): Promise<StoredLines | null> {
     const { signal } = this.#stopping;
     let stored = await this.#tryToConnect();
-    if (!signal.aborted) await onTried(stored);
+    if (stored === null && !signal.aborted) onWaiting();
     while (stored === null && (await waitForNextCheck(signal))) stored = await this.#tryToConnect();
     return signal.aborted ? null : stored;
   }

@@ -62,6 +62,9 @@ const VARIABLES_MAX = 1_000;
 const IGNORED_FLAGS_MESSAGE =
   '-n, -q and a leading dash have no effect: only failures alert, and every run is logged. To store no output, set output=off';
 const MISPLACED_SETTINGS_MESSAGE = 'this sets nothing: write settings above the command, as "# xcron: NAME=VALUE"';
+const ORPHANED_SETTINGS_MESSAGE = 'these settings are ignored: put them directly above their command';
+/** An empty line, or a comment that may hold a schedule. */
+const GAP = /^$|[*@]|\d\s+\d/;
 const AFTER_MACRO_MESSAGE =
   'a crontab has no @after: give this line the times of the other line, and write "# xcron: after=NAME" above it';
 const VARIABLE_WARNINGS = new Map([
@@ -93,11 +96,11 @@ export function parseCrontab(text: string, syntax: Syntax): ParsedCrontab {
       else fail(settings.error);
       if (isBlank) continue;
     } else if (problem === null && hasMisplacedSettings(content, isLineName)) warn(MISPLACED_SETTINGS_MESSAGE);
-    // Otherwise the settings of a line that was commented out would apply to the next one.
-    if (comment !== null && (isBlank || assignment !== null))
-      warnings.push({ line: comment.line, reason: 'these settings are ignored: no command follows on the next line' });
     const above = comment?.settings;
-    comment = null;
+    // Otherwise the settings of a line that was removed or commented out would apply to the next one.
+    const isGap = isBlank && GAP.test(content);
+    if (comment !== null && isGap) warnings.push({ line: comment.line, reason: ORPHANED_SETTINGS_MESSAGE });
+    if (isGap || (!isBlank && assignment === null)) comment = null;
     if (problem !== null) fail(problem);
     else if (assignment !== null) {
       const next = assign(scope, assignment, line);

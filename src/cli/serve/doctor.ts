@@ -223,14 +223,14 @@ function checkSecrets(values: SettingValues, environment: CommandContext['enviro
   const warnings = new Set<string>();
   const onWarning = (_: string, warning: string): unknown => warnings.add(warning);
   const secrets = createSecretStore({ clock: systemClock, directory, environment, onWarning });
+  const problem = findSecretsProblem(values, environment, onWarning);
+  if (problem !== undefined) return checkResult(checkName, 'failed', problem, EXIT_CODES.usage);
   try {
     const names = directory === null ? [] : listSecretFiles(directory);
-    const problem = findSecretsProblem(values, environment, onWarning);
-    if (problem !== undefined) warnings.add(problem);
     for (const name of names.sort()) {
       const [file = '', namespace] = name.split('/').reverse();
       const found = secrets.read(file, namespace);
-      if (!found.ok && name !== signature)
+      if (!found.ok)
         warnings.add(namespace === undefined ? found.error : `in the namespace ${namespace}, ${found.error}`);
     }
     const shown = names.length === 0 && signature !== null ? [signature] : names;

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
 import { formatConfiguration, loadPeeringSettings, type NodeFlags } from '../../server/config/configuration.ts';
+import { getCertificateFiles } from '../../server/config/configuration-rules.ts';
 import { checkNewNode } from '../../server/config/new-node-checks.ts';
 import { readAsciiParts } from '../../server/config/read-text-file.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
@@ -22,21 +23,37 @@ export async function serve(flags: NodeFlags, printConfig: boolean, context: Com
   if (configuration === null) return EXIT_CODES.usage;
   if (printConfig)
     for (const line of formatConfiguration(configuration, context.terminal.width)) context.terminal.out(line);
-  if (!checkNode(configuration, context)) return EXIT_CODES.usage;
+  if (!(await checkNode(configuration, context, printConfig))) return EXIT_CODES.usage;
   return printConfig ? EXIT_CODES.done : startCheckedNode(configuration, context);
 }
 
 /** Returns whether the node may start, and otherwise prints why not. */
-export function checkNode(configuration: Configuration, context: CommandContext): boolean {
+export async function checkNode(
+  configuration: Configuration,
+  { environment, terminal }: CommandContext,
+  isDryRun = false,
+): Promise<boolean> {
   const problems = checkNewNode(configuration, {
-    environment: context.environment,
+    environment,
     workingDirectory: process.cwd(),
     configurationFile: configuration.file,
     exists: existsSync,
     holdsNode: hasNodeData,
-  });
-  for (const problem of problems) context.terminal.err(`xcron: ${problem}`);
+  }).concat(isDryRun ? await checkFiles(configuration, environment) : []);
+  for (const problem of problems) terminal.err(`xcron: ${problem}`);
   return problems.length === 0;
+}
+
+/** Reads the files that a starting node reads. They may be pipes, so a start must not read them in advance. */
+async function checkFiles(configuration: Configuration, environment: CommandContext['environment']): Promise<string[]> {
+  const { readCertificate } = await import('../../api/http/connections/certificates.ts');
+  const { CredentialsWatcher } = await import('../../server/credentials/credentials-watcher.ts');
+  const files = getCertificateFiles(configuration.values);
+  return [
+    loadPeeringSettings(configuration, readAsciiParts),
+    files && readCertificate(files),
+    await CredentialsWatcher.open(configuration.values, environment),
+  ].flatMap((read) => (read?.ok === false ? read.error : []));
 }
 
 export async function startCheckedNode(

@@ -17,7 +17,7 @@ export function resolveTraceContext(
   task: Task,
   { executionId, trigger, trace = task.trace }: Execution,
   clusterId: string,
-  mode: TraceContextMode = 'always',
+  mode: TraceContextMode = 'continue',
 ): TraceContext | undefined {
   if (trace !== undefined && trigger !== 'backfill') return trace;
   if (mode === 'continue') return undefined;

@@ -122,7 +122,7 @@ test('the flags of other crons get a warning, except the one against overlap', (
   assert.deepEqual([warnings.map(({ line }) => line), entries[2]?.settings], [[1, 2], { overlap: 'skip' }]);
 });
 
-test('settings apply only to the command directly below them', () => {
+test('settings apply only to the command below them', () => {
   const { entries, warnings } = parse([
     '# xcron: name=a',
     '# @daily off',
@@ -138,6 +138,21 @@ test('settings apply only to the command directly below them', () => {
     warnings.map(({ line }) => line),
     [1],
   );
+});
+
+test('settings reach their command across a description or a variable, but not a gap or a disabled line', () => {
+  for (const [between, expected] of [
+    ['# Deletes what the upload has copied', ['a']],
+    ['#\n# Keeps 30 days\nKEEP=30', ['a']],
+    ['', undefined],
+    ['#OFF 0 3 * * * old', undefined],
+    ['# 0 3 1 1 0 old', undefined],
+    ['# Deletes the copies\n#@daily old', undefined],
+  ] as const) {
+    const { entries, warnings } = parse(['# xcron: after=a', between, '@daily b', '@daily c']);
+    const links = entries.map(({ settings }) => settings.after);
+    assert.deepEqual([links, warnings.length], [[expected, undefined], expected ? 0 : 1], between);
+  }
 });
 
 test('settings apply without the colon and behind the command, which stays as it is', () => {

@@ -124,3 +124,21 @@ test("a server's new app is refused before @reboot, unless the alert is off", WI
   runner.kill('SIGKILL');
   await runner.exited;
 });
+
+test('a new app is refused also if its server starts after the runner', WITHOUT_SENDMAIL, async (t) => {
+  const directory = createTemporaryDirectory(t);
+  writeFileSync(join(directory, 'crontab'), MAILTO + FAILS);
+  const serve = (port: string) => spawnCli(t, ['serve', '--http-port', port], { directory });
+  const first = serve('0');
+  const [, url = '', port = ''] = await first.waitForOutput('out', /listens on (http:\S+:(\d+))/);
+  first.kill('SIGTERM');
+  await first.exited;
+  const runner = spawnCli(t, ['cron', 'crontab', '--server', url, '--app', 'web'], { directory });
+  await runner.waitForOutput('err', /no line can start yet/);
+  const second = serve(port);
+  await runner.waitForOutput('err', /install sendmail/);
+  assert.doesNotMatch(runner.out(), /running crontab/);
+  assert.equal((await runner.exited).code, 2);
+  second.kill('SIGTERM');
+  await second.exited;
+});

@@ -9,9 +9,12 @@ import { dirname, join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { Agent, request } from 'undici';
+import { connect } from '../../../src/client/client.ts';
 import { diagnoseStorageError } from '../../../src/server/storage-failure.ts';
+import { startCallbackTarget } from '../../embedded/callback-target.ts';
 import { serveInProcess } from '../../harness/in-process-node.ts';
 import { startReadyNode } from '../../harness/running-node.ts';
+import { waitFor } from '../../harness/wait.ts';
 import { createSelfSigned } from '../../node/delivery/http/self-signed.ts';
 import {
   CLI_ENTRY,
@@ -225,6 +228,34 @@ describe('xcron serve', () => {
     const { out, err } = await node.exited;
     assert.doesNotMatch(out + err, /sesame/);
     assert.match(out, /-H "authorization: Bearer \$XCRON_API_TOKEN"/);
+  });
+
+  test('on all addresses, a callback names a URL that takes its report, and that the cluster does not list', async (t) => {
+    const target = await startCallbackTarget();
+    t.after(() => target.close());
+    target.respond = () => 202;
+    const token = 'sesame-open';
+    const flags = ['--http-port', '0', '--http-host', '0.0.0.0', '--http-base-path', '/cron'];
+    const environment = { XCRON_API_TOKEN: token, XCRON_CALLBACK_ALLOW: '127.0.0.1' };
+    const node = spawnCli(t, ['serve', ...flags], { directory: createTemporaryDirectory(t), environment });
+    const [, port] = await node.waitForOutput('out', /listens on http:\S+:(\d+)/);
+    const url = `http://127.0.0.1:${port}/cron`;
+    const client = connect({ url, token });
+    const { id } = await client.create({ schedule: 'in 0s', callback: { url: target.url }, completion: 'report' });
+    const { headers } = await waitFor(() => target.received[0], node.err);
+    const reportUrl = String(headers['xcron-report-url']);
+    assert.match(reportUrl, new RegExp(`^http://[1-9][\\d.]+:${port}/cron/v1/executions/[^/]+/report$`));
+    const response = await fetch(reportUrl, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${headers['xcron-report-token']}`, 'content-type': 'application/json' },
+      body: '{"status": "succeeded"}',
+    });
+    assert.ok(response.ok, await response.text());
+    await waitFor(async () => (await client.executions(id).next()).value?.state === 'succeeded', node.err);
+    assert.equal(target.received.length, 1);
+    assert.deepEqual(await fetchAdvertisedUrl(url, { authorization: `Bearer ${token}` }, 'n1.example'), [null, 200]);
+    node.kill('SIGTERM');
+    await node.exited;
   });
 });
 

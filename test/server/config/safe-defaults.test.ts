@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { test } from 'node:test';
-import { runCliInProcess } from '../../cli/cli-harness.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../../cli/cli-harness.ts';
 import {
   type ConfigurationSources,
   configurationErrors,
@@ -43,10 +44,33 @@ test('other unknown variables, and misspellings of a setting that is set, do not
     assert.match(loadValidConfiguration(sources).warnings.join(), /are not settings/);
 });
 
-test('serve --print-config refuses a misspelled variable', async () => {
-  const { code, err } = await runCliInProcess(['serve', '--print-config'], { XCRON_BACKUPS_TO: 'backups' });
-  assert.equal(code, 2);
-  assert.match(err, /XCRON_BACKUP_TO is not set/);
+test('serve --print-config refuses the settings and files that a start refuses', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  const missing = join(directory, 'missing');
+  const nats = { XCRON_NATS_URL: 'tls://127.0.0.1:1', XCRON_CLUSTER_SECRET: 'x'.repeat(32) };
+  for (const [environment, cause] of [
+    [{ XCRON_BACKUPS_TO: 'backups' }, /XCRON_BACKUP_TO is not set/],
+    [{ XCRON_SECRETS_DIR: missing }, /secrets_dir .* does not exist/],
+    [{ XCRON_TLS_CERT: missing, XCRON_TLS_KEY: missing }, /missing: /],
+    [{ XCRON_CALLBACK_CREDENTIALS: missing }, /callback credentials cannot be used/],
+    [{ ...nats, XCRON_NATS_CA_FILE: missing }, /nats_ca_file = .* does not exist/],
+  ] as const) {
+    const { code, err } = await runCliInProcess(['serve', '--print-config', '--data-dir', directory], environment);
+    assert.match(err, cause);
+    assert.equal(code, 2);
+  }
+});
+
+test('doctor fails if no callback could be signed, or the secrets directory is missing', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  for (const flags of [
+    ['--signature', 'billing'],
+    ['--secrets-dir', join(directory, 'missing')],
+  ]) {
+    const { code, out } = await runCliInProcess(['doctor', '--http-port', '0', '--data-dir', directory, ...flags]);
+    assert.match(out, /^failed +secrets /m);
+    assert.equal(code, 2);
+  }
 });
 
 test('the alert URLs for targets and problems default to the one for failures, unless they are off', () => {
