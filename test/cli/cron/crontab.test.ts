@@ -183,6 +183,7 @@ test('a mistake in such settings is an error, as with the colon', () => {
   for (const [text, cause] of [
     ['# xcron nmae=b after=a\n@daily b', /did you mean name/],
     ['# xcron afer=a\n@daily b', /did you mean after/],
+    ['# xcron after = a\n@daily b', /NAME=VALUE/],
     ['# xcron after=a, c\n@daily b', /join their names with \+/],
     ['# xcron after=a because it needs the dump\n@daily b', /is not a setting/],
     ['@daily b # xcron: depends_on=a', /did you mean after=a/],
