@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { until } from '../../harness/wait.ts';
 import { createTemporaryDirectory, runCliInProcess, spawnCli } from '../cli-harness.ts';
-import { startServedNode } from '../served-node.ts';
 import { line, startRunner } from './runner-fixture.ts';
 
 const MAILTO = 'MAILTO=ops@example.com\n';
@@ -111,8 +110,10 @@ test('without sendmail, a reload and a restart of an existing app only warn', WI
 });
 
 test("a server's new app is refused before @reboot, unless the alert is off", WITHOUT_SENDMAIL, async (t) => {
-  const { url } = await startServedNode(t, Date.now());
   const directory = createTemporaryDirectory(t);
+  const node = spawnCli(t, ['serve', '--http-port', '0'], { directory });
+  const [, url = ''] = await node.waitForOutput('out', /listens on (http:\S+:\d+)/);
+  await node.waitForOutput('err', /"msg":"ready"/);
   writeFileSync(join(directory, 'crontab'), `${MAILTO}@reboot true\n${FAILS}`);
   const start = (...flags: readonly string[]) =>
     spawnCli(t, ['cron', 'crontab', '--server', url, '--app', 'web', ...flags], { directory });
@@ -121,8 +122,10 @@ test("a server's new app is refused before @reboot, unless the alert is off", WI
   const runner = start('--on-failure-url', 'off');
   await until(() => /registered as web:fails/.test(runner.out()), runner.err);
   assert.equal(runner.err(), '');
-  runner.kill('SIGKILL');
-  await runner.exited;
+  for (const child of [runner, node]) {
+    child.kill('SIGTERM');
+    await child.exited;
+  }
 });
 
 test('a new app is refused also if its server starts after the runner', WITHOUT_SENDMAIL, async (t) => {
