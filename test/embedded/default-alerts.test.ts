@@ -19,7 +19,8 @@ test('a new node is refused without its secrets', async () => {
 
 test('an existing node starts without its secrets, and reports that to on_failure_url until they exist', async (t) => {
   const root = mkdtempSync(join(tmpdir(), 'xcron-default-alerts-'));
-  const [dataDir, secretsDir] = [join(root, 'data'), join(root, 'secrets')];
+  const dataDir = join(root, 'data');
+  const secretsDir = join(root, 'secrets');
   const clock = movableClock('2027-03-01T12:00:00Z');
   const target = await startCallbackTarget();
   const alerts: string[] = [];

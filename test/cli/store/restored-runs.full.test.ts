@@ -14,7 +14,8 @@ for (const [flags, state, sent] of [
 ] as const)
   test(`with [${flags}], the second leader of a restored cluster ends an overdue payment as ${state}`, async (t) => {
     const root = createTemporaryDirectory(t);
-    const [dataDir, backup] = [join(root, 'data'), join(root, 'backup')];
+    const dataDir = join(root, 'data');
+    const backup = join(root, 'backup');
     const sink = await openSink(() => ({ status: 200, delayMs: 0 }));
     t.after(() => sink.close());
     const old = await startNode({ clock: movableClock(new Date(Date.now() - 3_600_000)), dataDir });

@@ -10,7 +10,8 @@ const DATE = `\${run.date}`;
 const SECRET = `\${secret:crm}`;
 
 test('a placeholder needs --variables, and the export of its task applies to another node', async (t) => {
-  const [one, other] = [await startInMemoryNode(t), await startInMemoryNode(t)];
+  const one = await startInMemoryNode(t);
+  const other = await startInMemoryNode(t);
   const run = (...args: string[]) => runCliInProcess([...args, '--server', one.url]);
   for (const [key, ...options] of [
     ['url', '--url', TARGET + DATE],
