@@ -334,7 +334,7 @@ function readPosition(metaValues: ReadonlyMap<string, string>): Pick<SalvagedSta
   };
   const indexes = [
     Number(metaValues.get('applied_index') ?? Number.NaN),
-    Number(metaValues.get('missed_index') ?? Number.NaN),
+    Number(metaValues.get('failing_index') ?? Number.NaN),
     fieldOf('last_included', 'index'),
     fieldOf('refused_pairs', 'through'),
   ].filter(isNonNegativeInteger);

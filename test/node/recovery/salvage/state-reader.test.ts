@@ -3,6 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import Database from 'better-sqlite3';
 import { removeOwn } from '../../../../ops/tools/remove-own.mjs';
 import { systemClock } from '../../../../src/lib/base/clock.ts';
 import { openSalvagedState } from '../../../../src/node/recovery/salvage/state-reader.ts';
@@ -52,3 +53,20 @@ test('reading a large state for salvage yields to the event loop, so that the no
     removeOwn(directory);
   }
 });
+
+for (const [title, sql] of [
+  ['a corrupt applied index', "UPDATE meta SET value = '9' WHERE name = 'applied_index'"],
+  ['a marker that only an older version has updated', "INSERT INTO meta (name, value) VALUES ('missed_index', '1')"],
+] as const)
+  test(`salvage finds the index of a state with ${title}`, async (t) => {
+    const directory = mkdtempSync(join(tmpdir(), 'xcron-rescued-'));
+    t.after(() => removeOwn(directory));
+    const projection = await openProjection({ directory, clock: systemClock });
+    for (const index of [1, 2]) await applyToProjection(projection, index, bulkEntry(index));
+    await projection.close();
+    const { state } = groupPaths(directory);
+    new Database(state).exec(`DELETE FROM meta WHERE name = 'refused_pairs'; ${sql}`).close();
+    const rescued = await openSalvagedState(state, join(directory, 'rows'));
+    rescued?.close();
+    assert.equal(rescued?.index, 2);
+  });
