@@ -27,7 +27,7 @@ const WORKDAY = whole(
   '(?:(?:extra|additional|make-?up|make up|alternate|adjusted|compensatory|transferred) )?(?:workday|working day)s?',
   '(?:extra|additional|make-?up|make up) work day',
   '(?:(?:additional )?working(?: day)?|workday) (?:on )?(?:weekend|saturday|sunday)',
-  'рабочий день|рабочая суббота|рабочее воскресенье|áthelyezett munkanap',
+  'рабочий день|рабочая суббота|рабочее воскресенье|[á\uFFFD]thelyezett munkanap',
   '班|补班日?|補班日?|上班日?|工作日|補上班|補行上班日?|調整上班日?|调休上班',
   '(?:振替|特別)?出勤日?|休日出勤|営業日|稼働日',
 );

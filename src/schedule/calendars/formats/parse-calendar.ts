@@ -1,6 +1,8 @@
+import { isRecord } from '../../../lib/base/is-record.ts';
 import { ok } from '../../../lib/base/result.ts';
 import { DAY_MS } from '../../../lib/base/time-units.ts';
 import { decodeText, findUndecodable, normalizeLineEndings } from '../../../lib/text/text-encoding.ts';
+import { tryParseJson } from '../../../lib/text/try-parse-json.ts';
 import type { DaySpan } from '../../types.ts';
 import { CALENDAR_SPANS_MAX, formatEpochDay } from '../calendar-content.ts';
 import type { CalendarEntry, ParsedEntries } from './calendar-entry.ts';
@@ -15,6 +17,8 @@ const BYTES_MAX = 1_024 * 1_024;
 const YEARS_AHEAD = 10;
 /** Detects missing line breaks, which `curl -d @FILE` strips. */
 const JOINED_LINES = /^BEGIN:VCALENDAR[A-Z]|\d-\d\d-\d{6}-\d\d-/;
+/** A Western name loses single letters. Other scripts lose whole words, such as the label that marks a workday. */
+const GARBLED_WORD = /\uFFFD(?:\P{ASCII}|[@-~]\uFFFD)/u;
 
 /**
  * Parses a holiday calendar. The format is detected from the content: JSON, a list with one day or range per line, or
@@ -41,9 +45,10 @@ export function parseCalendar(
   const line = text.slice(0, garbledAt).split('\n').length;
   const warning = `line ${line} is not UTF-8, so its text is garbled: save the file as UTF-8, or set its encoding (such as gbk, windows-1251 or shift_jis) with --encoding or the charset of Content-Type`;
   if (!result.ok) return refuseCalendar(`${result.error.message}; ${warning}`);
-  // A Western name loses single letters. Other scripts lose whole words, such as the label that marks a workday.
-  const hasPatterns = filters.include.length + filters.exclude.length > 0;
-  if (hasPatterns || text.includes('\uFFFD\uFFFD')) return refuseCalendar(warning);
+  // The stored names in an export mark no day.
+  const json = tryParseJson(text);
+  const labels = isRecord(json) ? JSON.stringify({ ...json, events: null }) : text;
+  if (filters.include.length + filters.exclude.length > 0 || GARBLED_WORD.test(labels)) return refuseCalendar(warning);
   return ok({ ...result.value, warnings: [warning, ...result.value.warnings] });
 }
 

@@ -65,6 +65,25 @@ describe('parsing calendars in JSON and list format', () => {
     assert.equal(parseCalendar(latin1, 0, { include: [], exclude: ['mariä'] }).ok, false);
   });
 
+  for (const [encoding, hex] of [
+    ['gbk', 'c9cfb0e0'], // 上班
+    ['big5', 'b8c9af5a'], // 補班
+    ['big5', 'a457af5a'], // 上班
+    ['shift_jis', '8f6f8bce93fa'], // 出勤日
+    ['windows-1250', Buffer.from('áthelyezett munkanap', 'latin1').toString('hex')],
+  ] as const)
+    test(`the workday label ${hex} in ${encoding} never becomes a day off`, () => {
+      const file = Buffer.concat([Buffer.from('2027-05-08 '), Buffer.from(hex, 'hex')]);
+      const [garbled, decoded] = ['utf-8', encoding].map((one) => parseCalendar(file, 0, undefined, false, one));
+      assert.equal(decoded?.ok && decoded.value.workdays.length, 1);
+      assert.deepEqual(garbled?.ok ? garbled.value.daysOff : [], []);
+    });
+
+  test('the calendar parser reads an export whose stored names are garbled', async () => {
+    const events = [{ name: '\uFFFD\uFFFD', kind: 'day_off', days: ['2027-01-01'] }];
+    assert.deepEqual(await read(JSON.stringify({ days: BOTH, events })), BOTH);
+  });
+
   test('the calendar parser drops days before last year', async () => {
     assert.deepEqual(await read('2024-12-20/2025-01-06\n2024-05-01\n2027-01-01'), [
       '2025-01-01/2025-01-06',
