@@ -31,7 +31,8 @@ import { differsInJitterOnly, removeRestrictions, shiftsRuns } from './same-sche
  * - A pending run that it puts in the past is carried over. It keeps its due time, or moves on to the next workday if
  *   that day is off. It is due at once if a later run or `ends_at` would come first, or if only the jitter changed.
  *   The later runs of its day get the same delay.
- * - A pending run that `previous_workday` puts in the past is due at once, or is dropped as missed on a day off.
+ * - A pending run that `previous_workday` puts in the past is due at once. On a day off or during a pause, it is
+ *   dropped as missed.
  * - A pending run whose nominal time has passed is dropped as excluded if the new definition does not contain it.
  * - A dropped run is restored if a later change puts it in the future, unless a later occurrence is consumed.
  */
@@ -98,7 +99,7 @@ export function planScheduleChange(
       break;
     } else if (dueAtMs <= nowMs || (movedMs !== null && !isMovedEarlier(pending, movedMs, schedule, planner)))
       kept.push(pending);
-    else if (movedMs !== null && planner.offUntilMs(schedule, effectiveMs) === null) {
+    else if (movedMs !== null && canRunAt(task, schedule, effectiveMs, planner)) {
       kept.push(pending);
       isUrgent = true;
     } else dropped.push({ nominalMs, dueAtMs: movedMs ?? dueAtMs, cause: movedMs === null ? 'excluded' : 'moved' });
@@ -163,6 +164,9 @@ function findHorizonMs({ schedule, effectiveMs, newAfterMs, planner }: ScheduleC
 /** Whether `previous_workday` moves a pending run to an earlier day. An earlier time of the same day does not count. */
 const isMovedEarlier = (pending: Occurrence, movedMs: number, schedule: Schedule, planner: SchedulePlanner): boolean =>
   movedMs < pending.nominalMs && planner.endOfDayMs(schedule, movedMs) < pending.dueAtMs;
+
+const canRunAt = ({ state }: TaskSummary, schedule: Schedule, atMs: number, planner: SchedulePlanner): boolean =>
+  state !== 'paused' && planner.offUntilMs(schedule, atMs) === null;
 
 /** Returns the due time of an occurrence, or null if the schedule does not contain it. */
 function findDueMs(schedule: Schedule, nominalMs: number, planner: SchedulePlanner): number | null {
@@ -381,12 +385,12 @@ export function listDroppedRuns(
   const firstDueMs = task.nextAtMs > nowMs ? task.nextAtMs : nextDueMs(restrictToCurrentSchedule(task), nowMs, planner);
   const change = { schedule, nowMs, effectiveMs: nowMs, newAfterMs: nowMs, firstDueMs, planner };
   const dropped: DroppedRun[] = [];
-  const isDayOff = newPlanner.offUntilMs(schedule, nowMs) !== null;
+  const canRun = canRunAt(task, schedule, nowMs, newPlanner);
   for (const pending of listPending(task, findConsumed(task, [], planner), change)) {
     const movedMs = findDueMs(schedule, pending.nominalMs, newPlanner);
     const isNamed = pending.nominalMs <= nowMs || pending.dueAtMs === firstDueMs;
     if (movedMs === null && isNamed) dropped.push({ ...pending, cause: 'excluded' });
-    else if (isDayOff && movedMs !== null && movedMs <= nowMs && isMovedEarlier(pending, movedMs, schedule, newPlanner))
+    else if (!canRun && movedMs !== null && movedMs <= nowMs && isMovedEarlier(pending, movedMs, schedule, newPlanner))
       dropped.push({ ...pending, cause: 'moved' });
     else if (pending.nominalMs > nowMs || (movedMs ?? 0) > nowMs) break;
     if (dropped.length > DROPPED_RECORDS_MAX) break;

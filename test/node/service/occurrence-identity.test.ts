@@ -313,9 +313,10 @@ describe('a holiday that is added when its time on the previous workday has pass
 
   for (const source of ['calendar', 'except'] as const) {
     /** Returns the nominal times of the runs that the response names as dropped. */
-    async function addHoliday(steps: Steps, day: string, fields: object): Promise<readonly unknown[]> {
+    async function addHoliday(steps: Steps, day: string, fields: object, pauses = false): Promise<readonly unknown[]> {
       await steps.send('PUT', CALENDAR, ['2027-12-24']);
       await steps.create({ ...MOVE, ...fields });
+      if (pauses) await steps.send('POST', `${TASK}/pause`);
       const { dropped_runs } =
         source === 'calendar'
           ? await steps.send('PUT', CALENDAR, [day])
@@ -335,6 +336,19 @@ describe('a holiday that is added when its time on the previous workday has pass
       assert.deepEqual(steps.runs().slice(1), [iso('2027-01-14T17:00')]);
       assert.deepEqual([dropped, await steps.missed(), steps.alerts()], [[], [], []]);
     });
+
+    scenario(
+      `records the run of a paused task and alerts, if added to ${source}`,
+      '2027-01-14T12:00',
+      async (steps) => {
+        await addHoliday(steps, '2027-01-15', { schedule: '0 9 15 * *' }, true);
+        await steps.change('POST', `${TASK}/resume`);
+        await steps.visit('2027-01-14T12:05', '2027-01-15T09:01');
+        const missed = (await steps.missed()).map(({ nominal_at }) => nominal_at);
+        const nominal = [iso('2027-01-15T09:00')];
+        assert.deepEqual([missed, steps.runs(), steps.alerts()], [nominal, [], ['calendar_changed']]);
+      },
+    );
 
     scenario(`records the run and alerts on a day off, if added to ${source}`, '2027-01-16T12:00', async (steps) => {
       const dropped = await addHoliday(steps, '2027-01-18', { schedule: '0 9 18 * *' });

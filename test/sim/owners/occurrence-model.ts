@@ -40,7 +40,7 @@ export type OccurrenceState =
   | 'missed'
   /** It was overdue and revised, and was not sent. The report must show a cause. */
   | 'unsent'
-  /** `previous_workday` moved it into the past on a day off. */
+  /** `previous_workday` moved it into the past on a day off, or during a pause. */
   | 'calendar_changed'
   | 'excluded'
   | 'paused'
@@ -191,7 +191,7 @@ export class OccurrenceModel {
       else if (isJitterOnly && definedBefore.get(old.nominalMs)?.dueMs === old.dueMs)
         Object.assign(old, { dueMs: nowMs });
       else if (definition.otherwise === 'previous_workday' && next.plannedMs < Math.min(old.plannedMs, old.nominalMs)) {
-        if (this.#moveToWorkday(nowMs) === nowMs) {
+        if (!this.isPaused && this.#moveToWorkday(nowMs) === nowMs) {
           carried.push(old);
           isUrgent = true;
         } else {
