@@ -19,9 +19,9 @@ describe('the kinds of state', () => {
   before(async () => {
     original = await createCompleteBackup(directory);
     for (const args of [
-      ['restore', original, '--data-dir', at('first')],
+      ['restore', original, '--data-dir', at('first'), '--nothing-ran-since-backup'],
       ['backup', at('backup'), '--data-dir', at('first')],
-      ['restore', at('backup'), '--data-dir', at('second')],
+      ['restore', at('backup'), '--data-dir', at('second'), '--nothing-ran-since-backup'],
     ]) {
       const { code, err } = await runCliInProcess(['store', ...args]);
       assert.equal(code, 0, err);

@@ -638,3 +638,20 @@ test('an occurrence that a change puts at the time of a skipped run is recorded,
   assert.deepEqual(given.fireUntil(january(9)), [january(6, 9)]);
   assert.deepEqual(listOutcomes(given), ['manual', 'succeeded']);
 });
+
+for (const version of [19, 20]) {
+  test(`only an entry since version 20 keeps a dropped run for an alert (version ${version})`, () => {
+    const given = Object.assign(onMondayEvening(), { version });
+    update(given, { except: MONDAY_AND_TUESDAY });
+    assert.deepEqual([listOutcomes(given), given.task.lostTimes !== undefined], [['changed'], version === 20]);
+  });
+
+  test(`only an entry since version 20 records a replaced run that was never delivered (version ${version})`, () => {
+    const given = Object.assign(new Scenario(), { version }).create({ schedule: '0 * * * *', overlap: 'replace' });
+    given.at(START_MS + HOUR_MS).claim();
+    given.outcome(1, responseOutcome(503));
+    given.at(START_MS + 2 * HOUR_MS).claim();
+    const isRecorded = given.task.records.some(({ reason }) => reason === 'target_down');
+    assert.deepEqual([given.run(1).countsAs, isRecorded], ['missed', version === 20]);
+  });
+}
