@@ -135,12 +135,15 @@ export function planScheduleChange(
   };
 }
 
-/** Returns the nominal times of the dropped runs that a change puts at a free time in the future. */
+/** Returns the nominal times of the dropped runs that a change puts at a free time in the future, or removes early. */
 export function listRestored(task: Task, consumed: ConsumedOccurrences, change: ScheduleChange): number[] {
   const { schedule, effectiveMs, planner } = change;
   const isFree = (ms: number): boolean => ms > effectiveMs && task.sentEarly?.some(overlaps(ms)) !== true;
-  const dropped = task.records.flatMap(({ nominalMs }) => nominalMs ?? []);
-  return dropped.filter((ms) => !isConsumed(consumed, ms) && isFree(findDueMs(schedule, ms, planner) ?? 0));
+  return task.records.flatMap(({ nominalMs, isExcluded }) => {
+    if (nominalMs === undefined || isConsumed(consumed, nominalMs)) return [];
+    const dueAtMs = findDueMs(schedule, nominalMs, planner);
+    return (dueAtMs === null ? isExcluded && nominalMs > effectiveMs : isFree(dueAtMs)) ? nominalMs : [];
+  });
 }
 
 /** Drops the occurrences that a change puts at a due time that a client has skipped for another one. */

@@ -655,3 +655,12 @@ for (const version of [19, 20]) {
     assert.deepEqual([given.run(1).countsAs, isRecorded], ['missed', version === 20]);
   });
 }
+
+test('an occurrence at the time of a skipped run leaves no record if a change removes it before its time', () => {
+  const given = new Scenario().create({ schedule: '0 9 * * 1', otherwise: 'next_workday', except: off(4) });
+  assert.equal(given.when({ type: 'SkipRun', version: null, dueAtMs: january(5, 9) }), null);
+  update(given, { schedule: '0 9 * * 2' });
+  update(given, { schedule: '0 9 * * 3' });
+  given.fireUntil(january(9));
+  assert.deepEqual(listOutcomes(given), ['manual', 'succeeded']);
+});
