@@ -246,20 +246,22 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
       hash: bigint,
       labelled: bigint,
       taskId: bigint | null,
+      pausedStatus: string,
       listed: bigint | null,
       recurring: bigint | null,
     ];
     const scan = rows<[], Row>(
-      `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id, ${memberships.join()}
+      `SELECT definitions.id, definition, definitions.hash, labelled, tasks.id,
+         iif(state = 'paused' AND json_valid(status), status, '{}'), ${memberships.join()}
        FROM definitions LEFT JOIN tasks ON tasks.id = definitions.id`,
     );
-    for (const [id, text, hash, labelled, taskId, listed, recurring] of scan.iterate())
+    for (const [id, text, hash, labelled, taskId, pausedStatus, listed, recurring] of scan.iterate())
       yield checkRow('definition', String(id), text, hash, () => {
         if (taskId === null) return false;
         if (recurring !== null && (recurring === 0n) !== extractScheduleJson(text).includes('"kind":"once"'))
           return false;
         if (isPlainDefinition(text)) return labelled === 0n && listed !== 0n;
-        const task = decodeTask(String(id) as TaskId, '{}', text);
+        const task = decodeTask(String(id) as TaskId, pausedStatus, text);
         const labels = toTaskLabels(task.definition);
         const name = getSearchableName(labels);
         return (
@@ -336,7 +338,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
 /** The prefix of a definition without namespace, key, name and tags, as `rows.ts` serializes it. */
 const UNLABELLED_PREFIX = '{"definition":{"name":null,"tags":[],';
 /** Matches the other parts of a definition from which index rows are derived. */
-const INDEXED_CONTENT = /"(?:DueTimesSkipped|calendars|history|after)"/;
+const INDEXED_CONTENT = /"(?:DueTimesSkipped|TaskPaused(?:AsGone)?|calendars|history|after)"/;
 
 /**
  * Whether the text shows that no index rows derive from the definition. That holds for most, and not parsing them halves

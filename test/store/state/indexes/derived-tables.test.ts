@@ -4,6 +4,7 @@ import Database from 'better-sqlite3';
 import { schedulePlanner } from '../../../../src/node/scheduler/schedule-planner.ts';
 import { computeForecast } from '../../../../src/node/service/reads/forecast.ts';
 import type { MissedDueTimes } from '../../../../src/store/state/projection-protocol.ts';
+import { verifyStateFile } from '../../../../src/store/state/projection-verify.ts';
 import type { MissedRunsCursor } from '../../../../src/store/state/queries/failures.ts';
 import { groupPaths } from '../../../../src/store/store-layout.ts';
 import { TASK_HISTORY_RECORDS_MAX } from '../../../../src/tasks/limits.ts';
@@ -91,6 +92,17 @@ test('a rebuild finds the same overdue runs of paused tasks as the writes do', a
     assert.deepEqual(spans, [[60_000, 589_999]]);
   }
 });
+
+for (const name of [null, 'named'])
+  test(`the verification expects the overdue runs of a paused task with the name ${name}`, async () => {
+    const given = new Scenario().create({ name });
+    assert.equal(given.after(600_000).when({ type: 'PauseTask', version: null }), null);
+    await write(given);
+    const countCorrupt = (): number => verifyStateFile(groupPaths(directory).state).corruptRows;
+    assert.equal(countCorrupt(), 0);
+    execSql('DELETE FROM missed');
+    assert.equal(countCorrupt(), 1);
+  });
 
 test('the table of missed due times is not rebuilt when it is up to date', async () => {
   await write(scenarioWithMisfires());
