@@ -208,7 +208,10 @@ function expectationFor(
       const wasOverdue = changes.every(({ requestedAtMs }) => dueAtMs < requestedAtMs - MISSED_MS);
       // The history gets its record when the pause ends.
       const isOver = pauses.every((one) => one.to != null) && !isExcludedDay(owner, caughtUpMs);
-      return wasOverdue && isOver && isGuaranteed && dueAtMs > from.respondedAtMs + PRECLAIM_MS
+      // The next run can replace the latest missed one before it is sent, which is no miss.
+      const mayBeReplaced =
+        overlap === 'replace' && !dues.some((ms) => ms > dueAtMs && ms < to.requestedAtMs - MISSED_MS);
+      return wasOverdue && isOver && isGuaranteed && !mayBeReplaced && dueAtMs > from.respondedAtMs + PRECLAIM_MS
         ? 'sent-or-listed'
         : 'may';
     }
