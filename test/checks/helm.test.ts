@@ -152,7 +152,7 @@ describe('the Helm chart', { skip, concurrency: true }, () => {
     assert.partialDeepStrictEqual(findResource(resources, 'PodMonitor').spec, {
       podMetricsEndpoints: [
         {
-          authorization: { credentials: { name: 'xcron', key: 'api-token' } },
+          authorization: { credentials: { name: 'xcron', key: 'metrics-token' } },
           relabelings: [{ targetLabel: 'job', replacement: 'jobs/xcron' }],
         },
       ],

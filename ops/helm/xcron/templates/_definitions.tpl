@@ -39,12 +39,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 
 {{/* The key of the Secret that Prometheus sends. */}}
 {{- define "xcron.metricsTokenKey" -}}
-{{- if .Values.metrics.tokenKey }}
-  {{- .Values.metrics.tokenKey }}
-{{- else }}
-  {{- $secret := lookup "v1" "Secret" .Release.Namespace (include "xcron.secret" . | trimAll "\"") }}
-  {{- hasKey ($secret.data | default dict) "metrics-token" | ternary "metrics-token" "api-token" }}
-{{- end }}
+{{- .Values.metrics.tokenKey | default "metrics-token" }}
 {{- end }}
 
 {{/* The default security contexts are not in values.yaml, because "helm upgrade --reuse-values" ignores new defaults. */}}
