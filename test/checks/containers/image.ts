@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { ROOT } from '../../support/project-files.ts';
 import { cleanEnvironment } from '../clean-environment.ts';
+import { isInBuildContext } from './build-context.ts';
 
 const STEP_TIMEOUT_MS = 600_000;
 
@@ -54,21 +55,9 @@ export function emulateDockerBuild(folder: string): Image {
 
 /** Copies a path as Docker would, skipping the files in .dockerignore. */
 function copy(path: string, to: string): void {
-  const ignored = readFileSync(join(ROOT, '.dockerignore'), 'utf8')
-    .split('\n')
-    .filter((line) => line !== '')
-    .map(
-      (line) =>
-        new RegExp(
-          `^${line
-            .replaceAll('.', '\\.')
-            .replace('**/', '(?:.*/)?')
-            .replace(/(?<!\.)\*/g, '[^/]*')}$`,
-        ),
-    );
   cpSync(join(ROOT, path), join(to, path), {
     recursive: true,
-    filter: (from) => !ignored.some((pattern) => pattern.test(relative(ROOT, from))),
+    filter: (from) => isInBuildContext(relative(ROOT, from)),
   });
 }
 
