@@ -17,6 +17,8 @@ export interface MockIdentityProvider {
   issueWrongTokens(claims?: Claims): Readonly<Record<string, string>>;
   /** Signs with a new key from here on, and withdraws the previous one. */
   rotateKey(): void;
+  /** Omits `kid` from tokens and keys from here on, and lists these JSON Web Keys before the one that signs. */
+  omitKeyIds(otherKeys: readonly object[]): void;
   /** Replaces every response, as in an outage. Null restores the provider. */
   respondWith(respond: ((response: ServerResponse) => void) | null): void;
   close(): Promise<void>;
@@ -27,12 +29,15 @@ export const MOCK_KEYS_PATH = '/keys';
 const LIFETIME_S = 3_600;
 
 interface SigningKey {
-  readonly id: string;
+  readonly id: string | undefined;
   readonly publicKey: KeyObject;
   readonly privateKey: KeyObject;
 }
 
-const generateKey = (id: string): SigningKey => ({ id, ...generateKeyPairSync('ec', { namedCurve: 'P-256' }) });
+const generateKey = (id: string | undefined): SigningKey => ({
+  id,
+  ...generateKeyPairSync('ec', { namedCurve: 'P-256' }),
+});
 
 const encode = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');
 
@@ -52,6 +57,7 @@ export async function startMockIdentityProvider(nowMs: () => number = Date.now):
   const requests: string[] = [];
   let keyCount = 1;
   let key = generateKey('key-1');
+  let others: readonly object[] = [];
   let replacement: ((response: ServerResponse) => void) | null = null;
 
   const server = createServer(({ url = '' }, response) => {
@@ -61,7 +67,7 @@ export async function startMockIdentityProvider(nowMs: () => number = Date.now):
     else if (url === '/.well-known/openid-configuration')
       response.end(JSON.stringify({ issuer, jwks_uri: issuer + MOCK_KEYS_PATH }));
     else if (url === MOCK_KEYS_PATH)
-      response.end(JSON.stringify({ keys: [{ ...key.publicKey.export({ format: 'jwk' }), kid: key.id }] }));
+      response.end(JSON.stringify({ keys: [...others, { ...key.publicKey.export({ format: 'jwk' }), kid: key.id }] }));
     else response.writeHead(404).end();
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -96,7 +102,11 @@ export async function startMockIdentityProvider(nowMs: () => number = Date.now):
     }),
     rotateKey() {
       keyCount += 1;
-      key = generateKey(`key-${keyCount}`);
+      key = generateKey(key.id && `key-${keyCount}`);
+    },
+    omitKeyIds(otherKeys) {
+      key = { ...key, id: undefined };
+      others = otherKeys;
     },
     respondWith(respond) {
       replacement = respond;

@@ -109,16 +109,16 @@ export function readConfigurationFile(path: string, text: string): FileSettings 
   return { path, rawValues, notes, problems, newNodeErrors };
 }
 
-/**
- * Converts a TOML value to a string, the form in which all sources provide settings. Lists are joined with commas, so
- * an item that contains a comma is rejected: it would split into two.
- */
+/** Converts a TOML value to a string, the form in which all sources provide settings. Lists are joined with commas. */
 function toSettingText(value: unknown, name: SettingName, previous: RawSetting | undefined): Result<string, string> {
   const { allowed, fallback } = getSetting(name);
   const isRightType = Array.isArray(value)
-    ? Array.isArray(fallback) && value.every((item) => typeof item === 'string' && !item.includes(','))
+    ? Array.isArray(fallback) && value.every((item) => typeof item === 'string')
     : typeof value === 'string' || (typeof value !== 'object' && typeof value === typeof fallback);
   if (!isRightType) return refused(`is ${describeType(value)}; allowed: ${allowed}`);
+  // The item is not shown, because it may be a URL with a password.
+  const commaAt = Array.isArray(value) ? value.findIndex((item: string) => item.includes(',')) : -1;
+  if (commaAt >= 0) return refused(`has a comma in item ${commaAt + 1}, which would split it in two`);
   return previous === undefined ? ok(String(value)) : refused(`is already set at ${previous.from}; set it only once`);
 }
 

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { resolveEmbeddedSettings } from '../../../src/embedded/node-settings.ts';
+import { readConfigurationFile } from '../../../src/server/config/configuration-file.ts';
 import { configurationErrors, loadValidConfiguration } from './configuration-harness.ts';
 
 const COMPLETE: Readonly<Record<string, string>> = {
@@ -39,4 +40,14 @@ test('an unsafe or mistaken setting of single sign-on is refused', () => {
   assert.match(errorsWith({ XCRON_OIDC_HEADER: 'x-assertion:' }), /oidc_header/);
   for (const grant of ['a', 'a=root', 'a=receiver', 'a=admin:shop', 'a=editor:', 'a=editor:a/b', 'a =admin', '=admin'])
     assert.match(errorsWith({ XCRON_OIDC_GRANTS: grant }), /oidc_grants/, grant);
+});
+
+test('a grant for an LDAP name is refused, and the message names the entry and the comma', () => {
+  const grants = ['support=viewer', 'CN=ops,OU=groups,DC=example=admin'];
+  const cause = /of which "CN=ops" is invalid.*a group's name cannot contain a comma/;
+  assert.match(errorsWith({ XCRON_OIDC_GRANTS: grants.join() }), cause);
+  assert.throws(() => resolveEmbeddedSettings({ dataDir: null, settings: { oidc_grants: grants } }), cause);
+  assert.doesNotMatch(errorsWith({ XCRON_OIDC_GRANTS: 'support=viewer,ops=root' }), /contain a comma/);
+  const { problems } = readConfigurationFile('xcron.toml', `oidc_grants = ${JSON.stringify(grants)}`);
+  assert.match(problems.join(), /oidc_grants has a comma in item 2, which would split it in two/);
 });

@@ -65,10 +65,21 @@ const readMember = (value: unknown, key: string): unknown =>
 function describeMissingRole(by: string, signed: Claims, groupsClaim: string): string {
   if (groupsClaim === 'email' && hasUnverifiedEmail(signed))
     return `the identity provider has not verified the email address of ${by}`;
-  if (readClaim(signed, groupsClaim) !== undefined)
-    return `no group of ${by} in the claim "${groupsClaim}" has a role in oidc_grants`;
+  const claim = readClaim(signed, groupsClaim);
+  if (claim !== undefined) return describeUnmatchedGroups(by, claim, groupsClaim);
   const missing = `the ID token of ${by} has no claim "${groupsClaim}"`;
   // Entra ID replaces more than 200 groups with a distributed claim (OpenID Connect Core §5.6.2).
   const isOverage = readMember(signed._claim_names, groupsClaim) !== undefined;
   return isOverage ? `${missing}, because the person has too many groups: use app roles` : missing;
+}
+
+function describeUnmatchedGroups(by: string, claim: unknown, groupsClaim: string): string {
+  const values = [claim].flat();
+  const groups = values.filter((value) => typeof value === 'string');
+  if (groups.length === 0 && values.length > 0) return `the claim "${groupsClaim}" of ${by} is not a list of strings`;
+  const unmatched = `no group of ${by} in the claim "${groupsClaim}" has a role in oidc_grants`;
+  if (typeof claim === 'string' && /[\s,;"]/.test(claim))
+    return `${unmatched}: the claim is one string, which counts as one group`;
+  const hasComma = groups.some((group) => group.includes(','));
+  return hasComma ? `${unmatched}, and a grant cannot name a group with a comma` : unmatched;
 }

@@ -31,6 +31,9 @@ const ALGORITHMS = [
   'Ed25519',
 ];
 
+/** Google's tokens can name it without the scheme (developers.google.com/identity/openid-connect/reference). */
+const GOOGLE_HOST = 'accounts.google.com';
+
 /** Carries an outage through jose, whose key lookup can fail only by throwing. */
 class ProviderUnreachable extends Error {}
 
@@ -38,21 +41,12 @@ export function createClaimsVerifier(options: SingleSignOn): ClaimsVerifier {
   const { issuer, audiences, clock } = options;
   const providerKeys = new ProviderKeys(options);
 
-  const findKey: JWTVerifyGetKey = async (header, token) => {
-    try {
-      return await requireKeys(await providerKeys.read())(header, token);
-    } catch (error) {
-      if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
-      return requireKeys(await providerKeys.refresh())(header, token);
-    }
-  };
-
-  return async (token) => {
+  async function verify(token: string, findKey: JWTVerifyGetKey): Promise<Result<JWTPayload, Error>> {
     try {
       // jose accepts a token without `exp`, and one with further audiences (jose 6.2, lib/jwt_claims_set.js).
       const { payload } = await jwtVerify(token, findKey, {
         algorithms: ALGORITHMS,
-        issuer,
+        issuer: issuer === `https://${GOOGLE_HOST}` ? [issuer, GOOGLE_HOST] : issuer,
         audience: [...audiences],
         requiredClaims: ['exp'],
         currentDate: new Date(clock.nowMs()),
@@ -60,10 +54,27 @@ export function createClaimsVerifier(options: SingleSignOn): ClaimsVerifier {
       });
       return ok(payload);
     } catch (error) {
-      return refused(toApiError(error as Error));
+      if (!(error instanceof errors.JWKSMultipleMatchingKeys)) return refused(error as Error);
+      // A `kid` is optional and may repeat (RFC 7517 §4.5). jose leaves it to its caller to try each matching key.
+      for await (const key of error) {
+        const claims = await verify(token, () => key);
+        if (claims.ok || !isWrongKey(claims.error)) return claims;
+      }
+      return refused(new errors.JWSSignatureVerificationFailed());
     }
+  }
+
+  return async (token) => {
+    let claims = await verify(token, async (...jws) => requireKeys(await providerKeys.read())(...jws));
+    if (!claims.ok && isWrongKey(claims.error))
+      claims = await verify(token, async (...jws) => requireKeys(await providerKeys.refresh())(...jws));
+    return claims.ok ? claims : refused(toApiError(claims.error));
   };
 }
+
+/** Whether another key may verify the token. jose throws a TypeError for an RSA key that is too short. */
+const isWrongKey = (error: Error): boolean =>
+  [errors.JWKSNoMatchingKey, errors.JWSSignatureVerificationFailed, TypeError].some((kind) => error instanceof kind);
 
 function requireKeys(keys: JWTVerifyGetKey | null): JWTVerifyGetKey {
   if (keys === null) throw new ProviderUnreachable();

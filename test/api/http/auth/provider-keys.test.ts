@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { generateKeyPairSync, sign } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import {
@@ -25,6 +26,44 @@ test('a new key is read at its first use, and a cached token does not outlive it
   assert.equal(await check(provider.issue(ADMIN)), 'accepted');
   clock.pass(ID_TOKEN_RECHECK_MS);
   assert.equal(await check(old), 'id_token_refused');
+});
+
+test('a token without a key ID is checked against every key, and unusable keys are ignored', async (t) => {
+  const { provider, whoAmI, check } = await startSignOnServer(t);
+  const other = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.export({ format: 'jwk' });
+  provider.omitKeyIds([{ kty: 'future' }, { kty: 'EC', crv: 'P-256' }, { ...other, use: 'enc' }, other]);
+  assert.equal(await check(provider.issue(ADMIN)), 'accepted');
+  const wrongTokens = provider.issueWrongTokens(ADMIN);
+  for (const [defect, token] of Object.entries(wrongTokens))
+    assert.equal(await check(token), 'id_token_refused', defect);
+  assert.match(String((await whoAmI(provider.issue({ aud: 'wiki' }))).detail), /its audience is not in oidc_audience$/);
+  assert.match(String((await whoAmI(wrongTokens['signed with another key'] ?? '')).detail), /signature/);
+});
+
+test('an RSA key that is too short verifies nothing, and does not hide another with the same ID', async (t) => {
+  const { provider, check } = await startSignOnServer(t, (issuer) => ({ keysUrl: issuer + MOCK_KEYS_PATH }));
+  const pairs = [1_024, 2_048].map((modulusLength) => generateKeyPairSync('rsa', { modulusLength }));
+  const keys = pairs.map(({ publicKey }) => ({ ...publicKey.export({ format: 'jwk' }), kid: 'same' }));
+  provider.respondWith((response) => void response.end(JSON.stringify({ keys })));
+  const header = Buffer.from(JSON.stringify({ alg: 'RS256', kid: 'same' })).toString('base64url');
+  const input = `${header}.${provider.issue(ADMIN).split('.')[1]}`;
+  const outcomes = pairs.map(({ privateKey }) =>
+    check(`${input}.${sign('sha256', Buffer.from(input), privateKey).toString('base64url')}`),
+  );
+  assert.deepEqual(await Promise.all(outcomes), ['id_token_refused', 'accepted']);
+});
+
+test('a new key without an ID is read at its first use, but wrong signatures cause one request per delay', async (t) => {
+  const { provider, clock, check } = await startSignOnServer(t, (issuer) => ({ keysUrl: issuer + MOCK_KEYS_PATH }));
+  provider.omitKeyIds([]);
+  assert.equal(await check(provider.issue(ADMIN)), 'accepted');
+  const withdrawn = provider.issue(ADMIN);
+  provider.rotateKey();
+  clock.pass(PROVIDER_RETRY_MS);
+  assert.equal(await check(provider.issue(ADMIN)), 'accepted');
+  clock.pass(PROVIDER_RETRY_MS);
+  for (let round = 0; round < 3; round += 1) assert.equal(await check(withdrawn), 'id_token_refused');
+  assert.equal(provider.requests.length, 3);
 });
 
 test('an idle node refreshes its keys before it accepts a token', async (t) => {
