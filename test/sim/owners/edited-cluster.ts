@@ -92,6 +92,10 @@ export class EditedCluster {
     return status < 300 ? ((body ?? {}) as T) : null;
   }
 
+  async readMetrics(): Promise<string> {
+    return (await this.#settle(this.#server?.inject('GET', '/metrics')))?.text ?? '';
+  }
+
   /** Starts `second` this many turns after `first`, and waits for both. */
   async race(first: () => Promise<unknown>, second: () => Promise<unknown>, turns: number): Promise<void> {
     this.#isRacing = true;

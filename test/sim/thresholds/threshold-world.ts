@@ -80,6 +80,11 @@ export class ThresholdWorld {
     return response ?? assert.fail(`${method} ${path} was rejected: ${JSON.stringify(json)}`);
   }
 
+  async readMetrics(): Promise<string> {
+    this.#cluster.connect(await this.#cluster.waitForLeader());
+    return this.#cluster.readMetrics();
+  }
+
   seen(key: string): SeenTask {
     return this.#tasks.get(key) ?? assert.fail(`no task ${key}`);
   }

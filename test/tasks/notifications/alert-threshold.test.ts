@@ -4,6 +4,7 @@ import { PERIOD_MS, type Script, START_MS, ThresholdWorld } from '../../sim/thre
 
 const REJECTS: Script = () => ({ status: 404 });
 const FAILS: Script = () => ({ status: 500 });
+const UNAVAILABLE: Script = () => ({ status: 503 });
 const DISTANT_RETRY = { overlap: 'skip', retry: { backoff: '12h', backoff_max: '12h' } };
 
 /** Starts a node with one task, whose due times are numbered from 0. */
@@ -19,6 +20,13 @@ async function start(t: TestContext, fields: object, script: Script) {
     async countAt(periods: number) {
       await world.advanceTo(periods);
       return (await world.request('GET', 'k')).failed_runs;
+    },
+    /** Returns the task's label `health` in the gauge that pages, or null if it has no series. */
+    async pagedAt(periods: number) {
+      await world.advanceTo(periods);
+      const metrics = await world.readMetrics();
+      assert.match(metrics, /^xcron_schedule_health_known 1$/m);
+      return /^xcron_schedule_unhealthy\{.*task="k".*health="(\w+)"/m.exec(metrics)?.[1] ?? null;
     },
     /** Returns the notifications so far, each with the last due time before it. */
     async sentBy(periods: number) {
@@ -156,4 +164,55 @@ test('a new leader alerts although the task has no run that waits for a retry', 
   await world.advanceTo(1.5);
   await world.loseLeader();
   assert.deepEqual(await sentBy(5), ['failed 3']);
+});
+
+test('the gauge that pages waits for the threshold, with or without an alert URL, but the task is failing', async (t) => {
+  const cases: readonly (readonly [object, Script, number])[] = [
+    [{}, REJECTS, 3],
+    [{ on_failure: null }, REJECTS, 3],
+    [{ alert_after: 2 }, REJECTS, 2],
+    [{ alert_after: null }, REJECTS, 1],
+    [DISTANT_RETRY, FAILS, 3],
+    [{ retry: { attempts: 1 } }, UNAVAILABLE, 3],
+    [{}, UNAVAILABLE, 3],
+    [{ max_runs: 2 }, REJECTS, 1],
+  ];
+  for (const [fields, script, threshold] of cases) {
+    const { world, pagedAt } = await start(t, fields, script);
+    for (let count = 1; count <= 4; count += 1) {
+      const what = `${JSON.stringify(fields)} after ${count} due times`;
+      assert.equal(await pagedAt(count - 0.5), count < threshold ? null : 'failing', what);
+      assert.equal((await world.request('GET', 'k')).health, 'failing', what);
+    }
+  }
+});
+
+test('the gauge lists a task beyond its threshold during the next run too, and after a change of leader', async (t) => {
+  const { world, pagedAt } = await start(t, { timeout: '5m' }, () => ({ status: 404, tookMs: PERIOD_MS / 2 }));
+  assert.deepEqual([await pagedAt(2.25), await pagedAt(2.75), await pagedAt(3.25)], [null, 'failing', 'failing']);
+  await world.advanceTo(3.6);
+  await world.loseLeader();
+  assert.equal(await pagedAt(3.9), 'failing');
+});
+
+test('the threshold keeps no other problem out of the gauge', async (t) => {
+  const manual = await start(t, {}, REJECTS);
+  assert.equal(await manual.pagedAt(0.25), null);
+  await manual.world.request('POST', 'k/run', {});
+  assert.equal(await manual.pagedAt(0.75), 'failing');
+
+  const gone = await start(t, {}, () => ({ status: 410 }));
+  assert.equal(await gone.pagedAt(0.5), 'failing');
+
+  const down = await start(t, { alert_after: 100 }, UNAVAILABLE);
+  assert.deepEqual([await down.pagedAt(20), await down.pagedAt(40)], [null, 'failing']);
+
+  const overdue = await start(t, { alert_after: 10, expect: { within: '1m' } }, REJECTS);
+  assert.equal(await overdue.pagedAt(1.9), 'overdue');
+
+  const blocked = await start(t, { alert_after: 10 }, REJECTS);
+  await blocked.world.create('dump', { alert_after: 10 }, (due) => ({ status: due === 0 ? 200 : 404 }));
+  assert.equal(await blocked.pagedAt(0.5), null);
+  await blocked.patch({ after: ['dump'] });
+  assert.equal(await blocked.pagedAt(3.5), 'blocked');
 });

@@ -82,7 +82,9 @@ export class ScheduleHealthReader {
 }
 
 function toScheduleHealth({ tasks, isTruncated }: UnhealthyTasks): ScheduleHealth {
-  const schedules = tasks.filter(({ task }) => getTaskKind(task) === 'schedule');
+  const schedules = tasks.filter(
+    ({ task, health }) => getTaskKind(task) === 'schedule' && health.problems.some(({ isTolerated }) => !isTolerated),
+  );
   const unhealthy = schedules.map(toUnhealthySchedule).filter((schedule) => schedule !== null);
   // The oldest problems come first, so that a new one does not displace a schedule that already alerts.
   unhealthy.sort((a, b) => a.sinceMs - b.sinceMs || compareTaskIds(a.taskId, b.taskId));
@@ -99,7 +101,7 @@ function toScheduleHealth({ tasks, isTruncated }: UnhealthyTasks): ScheduleHealt
  */
 function toUnhealthySchedule({ task: { taskId, definition }, health }: AssessedTask): UnhealthySchedule | null {
   const problems = health.problems.filter(
-    ({ cause }) => cause.kind !== 'scheduling_paused' && cause.kind !== 'no_leader',
+    ({ cause, isTolerated }) => !isTolerated && cause.kind !== 'scheduling_paused' && cause.kind !== 'no_leader',
   );
   const [worst] = problems;
   if (worst === undefined) return null;
