@@ -9,15 +9,15 @@ import { readProjectFile } from '../../support/project-files.ts';
 import { startServer } from '../endpoints/server-process.ts';
 import type { Pagers } from './pagers.ts';
 
-/** Returns the guide's configuration with short intervals, key files in `folder`, and the mocks as its only destinations. */
+/** Returns the guide's configuration with short intervals, key files in `folder`, and the mock as its only destination. */
 function adaptGuideConfiguration(folder: string, pagers: Pagers): string {
   const block = /### Page a team\n.*?```yaml\n(.*?)```/s.exec(readProjectFile('docs/monitoring.md'))?.[1];
   assert.ok(block !== undefined, 'the guide has no configuration for Alertmanager');
-  assert.deepEqual(block.match(/\w+_configs/g), ['pagerduty_configs', 'opsgenie_configs'], 'a receiver has no mock');
-  assert.doesNotMatch(block, /url/, 'a URL would override that of a mock');
+  assert.deepEqual(block.match(/\w+_configs/g), ['pagerduty_configs', 'pagerduty_configs'], 'a receiver has no mock');
+  assert.doesNotMatch(block, /url/, 'a URL would override that of the mock');
   const { route, receivers } = parse(block.replaceAll('/etc/alertmanager', folder));
   return stringify({
-    global: { pagerduty_url: pagers.pagerDutyUrl, opsgenie_api_url: pagers.opsgenieUrl },
+    global: { pagerduty_url: pagers.pagerDutyUrl },
     route: { ...route, group_wait: '1s', group_interval: '1s' },
     receivers,
   });
