@@ -1,4 +1,6 @@
-import { maskCallback, mayBeNodeAlert } from '../tasks/notifications/node-alert.ts';
+import type { JobProgress } from '../tasks/execution.ts';
+import { maskDefinition } from '../tasks/notifications/masked-definition.ts';
+import { MASK } from '../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../tasks/notifications/notification-tag.ts';
 import type { TaskDefinition } from '../tasks/task.ts';
 import type { StepRecord, TracedEntry, TransitionRecord } from './format.ts';
@@ -26,17 +28,19 @@ export function stripEntryData({ index, term, kind }: TracedEntry): TracedEntry 
   return { index, term, kind };
 }
 
-const SECRET_JSON_MARKERS = ['"headers":{"', '"reportKey":', '"recordedResponse":', '"excerpt":"', NOTIFICATION_TAG];
-const REDACTED = 'hidden';
+const HIDDEN_MEMBERS = ['reportKey', 'recordedResponse', 'excerpt', 'errorStack', 'output'];
+/** Other entries are not parsed. */
+const MAY_HAVE_SECRET = new RegExp(
+  `"(?:${HIDDEN_MEMBERS.join('|')}|word|onFailure|onSuccess)":(?!null)|"headers":\\{"|[?#@]|${NOTIFICATION_TAG}`,
+);
 
 /**
- * Redacts callback header values, which often contain tokens, recorded responses, and the report key. Header names are
- * kept, because they help to diagnose missing headers. Viewers can read traces, so the node's alert URLs are masked. An
- * excerpt can repeat such a URL, and its event does not show the kind of its task.
+ * Viewers can read traces, so definitions are masked as for them. Of headers, only the names are kept. The text of a
+ * target or a worker can repeat a masked value, and its event does not show the task's request.
  */
 function redactSecrets(entry: TracedEntry): TracedEntry {
   const { data } = entry;
-  if (data === undefined || !SECRET_JSON_MARKERS.some((marker) => data.includes(marker))) return entry;
+  if (data === undefined || !MAY_HAVE_SECRET.test(data)) return entry;
   try {
     return { ...entry, data: JSON.stringify(JSON.parse(data, redactingReviver)) };
   } catch {
@@ -45,13 +49,14 @@ function redactSecrets(entry: TracedEntry): TracedEntry {
 }
 
 function redactingReviver(key: string, value: unknown): unknown {
-  if (key === 'reportKey' || key === 'recordedResponse') return REDACTED;
-  if (key === 'excerpt') return value && REDACTED;
+  if (HIDDEN_MEMBERS.includes(key)) return value && MASK;
   if (typeof value !== 'object' || value === null) return value;
-  if (key === 'definition' && 'tags' in value) {
-    const definition = value as TaskDefinition;
-    return mayBeNodeAlert(definition) ? { ...definition, callback: maskCallback(definition.callback) } : value;
+  if (key === 'word') return { ...value, message: (value as JobProgress).message && MASK };
+  if (key === 'definition' && 'callback' in value) {
+    // An entry omits empty tags.
+    const { tags } = value as Partial<TaskDefinition>;
+    return { ...maskDefinition({ ...(value as TaskDefinition), tags: tags ?? [] }, 'credentials'), tags };
   }
   if (key !== 'headers') return value;
-  return Object.fromEntries(Object.keys(value).map((name) => [name, REDACTED]));
+  return Object.fromEntries(Object.keys(value).map((name) => [name, MASK]));
 }

@@ -31,7 +31,8 @@ const KIND_FILTERS: readonly TaskFilter[] = [
   { limit: 'smtp' },
   { limit: 'database', state: 'scheduled' },
   { app: 'shop' },
-  { search: '127.0.0.1', hiddenUrlTag: 'ops' },
+  { search: '127.0.0.1', maskLevel: 'alerts' },
+  { search: '127.0.0.1', maskLevel: 'credentials' },
   { createdFromMs: MIDDLE_MS },
   { createdToMs: MIDDLE_MS },
 ];

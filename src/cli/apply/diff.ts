@@ -1,6 +1,7 @@
 import { isRecord } from '../../lib/base/is-record.ts';
 import { extractRawJson } from '../../lib/text/json-span.ts';
 import { minifyJson } from '../../tasks/callbacks/callback-text.ts';
+import { hasMask, maskUrlCredentials } from '../../tasks/notifications/masked-definition.ts';
 import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { TASK_FIELD_DEFAULTS } from './export.ts';
 import type { JsonObject } from './task-files.ts';
@@ -14,21 +15,25 @@ export interface FieldDiff {
 
 /**
  * Computes a detailed diff of the top-level fields that the node reported as changed. Both tasks are given as JSON
- * text.
+ * text. `changedValues` names the URLs and headers that differ, which a masked value does not show.
  */
 export function diffTaskFields(
   changed: readonly string[],
   beforeJson: string,
   afterJson: string,
+  changedValues: readonly string[] = [],
 ): readonly FieldDiff[] {
   const before = flattenFields(beforeJson, changed);
   const after = flattenFields(afterJson, changed);
   return [...new Set([...before.keys(), ...after.keys()])].flatMap((field) => {
     const oldValue = before.get(field) ?? NONE;
     const newValue = after.get(field) ?? NONE;
-    if (oldValue === newValue) return [];
+    const isMasked = REQUEST_VALUE.test(field) && hasMask(oldValue);
+    if (isMasked ? !changedValues.includes(field) : oldValue === newValue) return [];
+    const shown = isMasked ? maskUrlCredentials(newValue, field !== 'callback.url') : newValue;
     // Header values are redacted, because they may contain secrets (invariant I11).
-    if (!field.includes('.headers.')) return [{ field, ...truncateAroundDifference(oldValue, newValue) }];
+    if (!field.includes('.headers.') && shown !== oldValue)
+      return [{ field, ...truncateAroundDifference(oldValue, shown) }];
     return [
       { field, before: oldValue === NONE ? NONE : '(a value)', after: newValue === NONE ? NONE : '(another value)' },
     ];
@@ -36,6 +41,7 @@ export function diffTaskFields(
 }
 
 const NONE = '-';
+const REQUEST_VALUE = /^(?:callback|on_failure|on_success)\.(?:url$|headers\.)/;
 
 /** Flattens the changed fields into a map from a dotted path, such as `callback.url`, to its value. */
 function flattenFields(json: string, changed: readonly string[]): ReadonlyMap<string, string> {

@@ -7,7 +7,7 @@ import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
-import { adaptBodyToFormat, type ExportOptions, formatTaskFile, toExportedTask } from './export.ts';
+import { adaptBodyToFormat, type ExportOptions, formatTaskFile, reportMaskedTask, toExportedTask } from './export.ts';
 import { type ExportedTask, markOrphanedTasks } from './export-links.ts';
 import { SETTING_SECTIONS } from './section-names.ts';
 import { omitNulls } from './sections.ts';
@@ -58,6 +58,7 @@ export async function exportInstallation(options: ExportOptions, context: Comman
     cursor = next_cursor ?? undefined;
   } while (cursor !== undefined);
   const sorted = [...tasks].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, task]) => task);
+  if (reportMaskedTask(sorted, terminal)) return EXIT_CODES.refused;
   terminal.out(formatTaskFile(markOrphanedTasks(sorted), toSections(settings.json), options.format).trimEnd());
   for (const warning of warnings) terminal.err(`xcron: warning: ${escapeControlCharacters(warning)}`);
   return EXIT_CODES.done;

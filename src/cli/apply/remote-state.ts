@@ -1,4 +1,5 @@
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { maskUrlCredentials } from '../../tasks/notifications/masked-definition.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import type { ReceivedItem } from '../client/received.ts';
 import { isRecurring } from '../client/restore-hint.ts';
@@ -82,7 +83,8 @@ export async function findTasksInOtherNamespaces(
 }
 
 /** Equal callbacks have equal summaries. */
-const summarizeRequest = ({ callback }: ReceivedTask): string => JSON.stringify([callback?.url, callback?.body]);
+const summarizeRequest = ({ callback }: ReceivedTask, url = callback?.url): string =>
+  JSON.stringify([url, callback?.body]);
 
 const toRemoteTask = ({ id, key, namespace, ...rest }: ReceivedTask): RemoteTask => ({
   id: id ?? '',
@@ -138,8 +140,12 @@ export async function detectRenamedTasks(
 ): Promise<{ readonly ok: true; readonly renamed: readonly RenamedTask[] } | ApiFailure> {
   const renamed: RenamedTask[] = [];
   const byRequest = Map.groupBy(unlisted, ({ request }) => request);
-  const findCandidates = ({ task }: TaskApplyResult): RemoteTask[] =>
-    byRequest.get(summarizeRequest(JSON.parse(task.json))) ?? [];
+  const findCandidates = ({ task }: TaskApplyResult): RemoteTask[] => {
+    const wanted: ReceivedTask = JSON.parse(task.json);
+    // A viewer has read the URL masked.
+    const maskedUrl = maskUrlCredentials(wanted.callback?.url ?? '', false);
+    return byRequest.get(summarizeRequest(wanted)) ?? byRequest.get(summarizeRequest(wanted, maskedUrl)) ?? [];
+  };
   for (const to of created.filter((one) => findCandidates(one).length > 0).slice(0, NEW_TASKS_COMPARED_MAX)) {
     const candidates = findCandidates(to);
     const probes = candidates
@@ -166,6 +172,8 @@ export interface TaskApplyResult {
   readonly result: string;
   /** Names of the fields that differ. */
   readonly changed: readonly string[];
+  /** Only in a dry run: the paths of the URLs and headers that differ. */
+  readonly changedValues?: readonly string[] | undefined;
   /** The task counts as unchanged because it finished so long ago that the node no longer retains it. */
   readonly isPurged?: boolean;
   readonly warnings?: readonly string[];
@@ -264,6 +272,7 @@ const toApplyResult = (task: TaskFileEntry, item: WriteResult): TaskApplyResult 
   task,
   result: item.result ?? '',
   changed: item.changed ?? [],
+  changedValues: item.changed_values,
   isPurged: item.over === true,
   warnings: item.warnings ?? [],
   droppedRuns: item.dropped_runs,

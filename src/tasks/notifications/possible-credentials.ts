@@ -7,8 +7,8 @@ import type { TaskSummary } from '../task-summary.ts';
 const VALUE_CHARS_MIN = 6;
 /** The same for a value that has a digit or a revealing name. */
 const LIKELY_VALUE_CHARS_MIN = 4;
-const CREDENTIAL_NAME = /auth|code|key|pass|pw|secret|sig|token/i;
-const PUBLIC_HEADER = /^(?:accept(?:-.+)?|cache-control|content-.+|host|origin|user-agent)$/i;
+export const CREDENTIAL_NAME = /auth|code|cookie|credential|jwt|key|pass|pw|secret|session|sig|token/i;
+export const PUBLIC_HEADER = /^(?:accept(?:-.+)?|cache-control|content-.+|host|origin|user-agent)$/i;
 /** In a path, the braces are percent-encoded. */
 const SECRET_REFERENCE = /\$(?:\{|%7B)secret:[\w.-]*(?:\}|%7D)/;
 const BASIC_LOGIN = /^basic +((?:[a-z\d+/]{4})*(?:[a-z\d+/]{2,3})?)=*$/i;

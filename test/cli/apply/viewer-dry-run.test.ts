@@ -59,3 +59,52 @@ test("a viewer's dry run writes nothing, and shows neither the node's secrets no
   const malformed = { ...task, callback: { url: 'ftp://127.0.0.1/' } };
   assert.match((await send(viewer, { tasks: [malformed] })).text, /"refused"/);
 });
+
+test("a viewer's dry run compares the real values without showing them, and its export refuses a mask", async (t) => {
+  const node = await startTenantNode(t, { known: 'a-value' });
+  const viewer = await node.createToken('viewer', { role: 'viewer' });
+  const file = join(createTemporaryDirectory(t), 'tasks.json');
+  const run = async (token: string, ...words: string[]) =>
+    JSON.stringify(await runCliInProcess([...words, '--server', node.url], { XCRON_API_TOKEN: token }));
+  const apply = (token: string, changes: object, ...flags: string[]) => {
+    const { key, path, query, header, topic, body } = { key: 'a', path: 'x', body: '…', ...STORED, ...changes };
+    const headers = { authorization: header, 'x-api-key': STORED.header };
+    const callback = { url: `${node.target}/${path}?token=${query}`, headers, body };
+    const task = { key, schedule: '@daily', callback, on_failure: { url: `${node.target}/${topic}` } };
+    writeFileSync(file, JSON.stringify({ set: 's', tasks: [task] }));
+    return run(token, 'apply', file, '--prune', ...flags);
+  };
+  const STORED = { query: 'hush-query', header: 'Bearer hush-header', topic: 'hush-topic' };
+  await apply(ROOT_TOKEN, {});
+  for (const [changes, expected] of [
+    [{}, []],
+    [{ header: 'Bearer hush-new' }, ['callback.headers.authorization']],
+    [{ query: 'hush-new' }, ['callback.url']],
+    [{ path: 'y', topic: 'hush-new' }, ['callback.url', 'on_failure.url']],
+    [{ body: 'more…' }, ['callback.body']],
+  ] as const) {
+    const plan = await apply(viewer, changes, '--dry-run');
+    assert.deepEqual(plan.match(/(?:callback|on_failure)\.[\w.-]+/g) ?? [], expected);
+    assert.match(plan, expected.length === 0 ? /1 unchanged/ : /1 changed/);
+    assert.doesNotMatch(plan, /hush/);
+  }
+  assert.match(await apply(viewer, { path: 'y' }, '--dry-run'), /\/y\?token=…/);
+  assert.match(await apply(viewer, { key: 'b' }, '--dry-run'), /key \(was a\)/);
+  assert.doesNotMatch(await apply(viewer, { key: 'b', query: 'hush-new' }, '--dry-run'), /key \(was a\)/);
+
+  for (const flags of [[], ['--all']]) {
+    const refused = await run(viewer, 'export', ...flags);
+    assert.match(refused, /callback.url of the task \\"a\\" is masked for your token/);
+    assert.doesNotMatch(refused, /tasks:/);
+    assert.match(await run(ROOT_TOKEN, 'export', ...flags), /hush-query/);
+  }
+  const secret = '$' + '{secret:known}';
+  const callback = {
+    url: `${node.target}/?token=${secret}`,
+    headers: { authorization: `Bearer ${secret}` },
+    body: '…',
+  };
+  const on_failure = { url: `${node.target}/hooks/${secret}` };
+  await node.call(ROOT_TOKEN, 'PUT', '/v1/tasks/key:a', { schedule: '@daily', callback, on_failure });
+  assert.equal(await run(viewer, 'export'), await run(ROOT_TOKEN, 'export'));
+});

@@ -6,7 +6,7 @@ import { type ApiError, apiError, fieldError, refusalToApiError } from '../respo
 import type { HandlerDeps } from '../responses/respond.ts';
 import type { ApiContext, ApiRequest, ApiRoute } from '../route.ts';
 import type { Caller } from './caller.ts';
-import { maskAlertUrls } from './masked-alerts.ts';
+import { createMaskedNode } from './masked-node.ts';
 import type { RoutedRequest } from './request-grant.ts';
 
 /**
@@ -19,7 +19,8 @@ export function createHandlerDepsProvider(
   rest: Omit<HandlerDeps, 'context'>,
 ): (caller: Caller, namespace?: string) => HandlerDeps {
   const cache = new WeakMap<Caller, HandlerDeps>();
-  const masked = { ...shared, node: maskAlertUrls(shared.node) };
+  const forEditors = { ...shared, node: createMaskedNode(shared.node, 'alerts') };
+  const forViewers = { ...shared, node: createMaskedNode(shared.node, 'credentials') };
   const buildDeps = (caller: Caller, pathNamespace?: string): HandlerDeps => {
     const { tags, namespace } = caller;
     const effectiveNamespace = pathNamespace ?? namespace;
@@ -29,7 +30,8 @@ export function createHandlerDepsProvider(
     };
     const isUnscoped = tags === null && effectiveNamespace === null;
     // The node's alerts are in no namespace.
-    const visible = hasRole(caller.role, 'operator') || namespace !== null ? shared : masked;
+    const forWriters = hasRole(caller.role, 'operator') || namespace !== null ? shared : forEditors;
+    const visible = hasRole(caller.role, 'editor') ? forWriters : forViewers;
     const node = isUnscoped ? visible.node : createScopedNode(visible.node, scope, pathNamespace);
     const rules = scopeCallbackRules(shared.rules, effectiveNamespace ?? undefined);
     const unscoped = tags === null && namespace === null ? { unscoped: visible } : {};

@@ -1,5 +1,6 @@
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { getTraceparent, getTracestate } from '../../../tasks/callbacks/trace-context.ts';
+import { hasMask } from '../../../tasks/notifications/masked-definition.ts';
 import type { CallbackRequest } from '../../rpc/callback-request.ts';
 
 export const CALLBACK_HEADERS_MAX = 32;
@@ -92,8 +93,9 @@ function validateValue(value: string): string | null {
     return `a value of ${value.length} characters; at most ${CALLBACK_HEADER_VALUE_CHARS_MAX} are allowed`;
   }
   // The value is not repeated in the message, because it may be a secret (invariant I11).
-  if (!VALUE.test(value)) return 'only visible US-ASCII characters, spaces and tabs are allowed in a value';
-  return null;
+  if (VALUE.test(value)) return null;
+  if (hasMask(value)) return 'the value is masked: send the real one, which a token with the role editor can read';
+  return 'only visible US-ASCII characters, spaces and tabs are allowed in a value';
 }
 
 const pointerToken = (name: string): string => name.replaceAll('~', '~0').replaceAll('/', '~1');

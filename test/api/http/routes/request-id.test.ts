@@ -131,7 +131,7 @@ describe('a request with an id', () => {
     const data = entries().at(-1);
     assert.match(data, /recordedResponse.*x-api-key/);
     const [traced] = sanitizeTraceRecord({ what: 'step', wrote: [{ index: 1, term: 1, kind: 'events', data }] }).wrote;
-    assert.match(traced.data, /"recordedResponse":"hidden"/);
+    assert.match(traced.data, /"recordedResponse":"…"/);
   });
 
   test('is refused if a header is malformed', async () => {

@@ -1,5 +1,6 @@
 import { dependsOnTaskId } from '../../../../schedule/preview.ts';
 import { planRestore } from '../../../../tasks/decide/restore.ts';
+import { checkMaskedChange } from '../../auth/masked-node.ts';
 import { findTask } from '../../requests/task-lookup.ts';
 import { emptyBodySchema } from '../../requests/task-schema.ts';
 import { apiError, submitOutcomeToApiError } from '../../responses/api-error.ts';
@@ -33,6 +34,8 @@ export const restoreTaskRoute = defineRoute({
     if ('failed' in cancelled) return cancelled;
     const command = planRestore(cancelled, dependsOnTaskId(cancelled.definition.schedule));
     if (!command.ok) return apiError('task_not_restorable', command.error);
+    const maskError = checkMaskedChange(cancelled, {});
+    if (maskError !== null) return maskError;
     const outcome = await node.submit(command.value, requestContext);
     const restoredAs = `task ${cancelled.taskId} was already restored as`;
     if (outcome.outcome === 'refused' && outcome.refusal.code === 'idempotency_key_reused')

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { maskAlertUrls } from '../../../../../src/api/http/auth/masked-alerts.ts';
+import { createMaskedNode } from '../../../../../src/api/http/auth/masked-node.ts';
 import { ok } from '../../../../../src/lib/base/result.ts';
 import type { SchedulerNode } from '../../../../../src/node/api.ts';
 import type { OpaqueReader } from '../../../../../src/node/service/reads/dispatcher.ts';
@@ -71,7 +71,7 @@ async function readMasked(excerpt: string, url: string): Promise<string> {
   const alert = { ...task, definition: { ...task.definition, tags: [NOTIFICATION_TAG] } };
   const run = { executionId: 'e', attempts: [{ version: task.version, excerpt }] };
   const read = async (name: string) => ok(name === 'taskSummary' ? alert : run);
-  const node = maskAlertUrls({ read } as unknown as SchedulerNode) as OpaqueReader;
+  const node = createMaskedNode({ read } as unknown as SchedulerNode, 'alerts') as OpaqueReader;
   return JSON.stringify(await node.read('execution', {}, { consistency: 'stale' }));
 }
 
