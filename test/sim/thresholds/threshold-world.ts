@@ -74,7 +74,7 @@ export class ThresholdWorld {
   }
 
   /** `path` is the key of a task, and may continue with an action. */
-  async request(method: 'GET' | 'PUT' | 'PATCH' | 'POST', path: string, json?: object): Promise<Task> {
+  async request(method: 'GET' | 'PUT' | 'PATCH' | 'POST' | 'DELETE', path: string, json?: object): Promise<Task> {
     this.#cluster.connect(await this.#cluster.waitForLeader());
     const response = await this.#cluster.request<Task>(method, `/v1/tasks/key:${path}`, json);
     return response ?? assert.fail(`${method} ${path} was rejected: ${JSON.stringify(json)}`);

@@ -216,3 +216,11 @@ test('the threshold keeps no other problem out of the gauge', async (t) => {
   await blocked.patch({ after: ['dump'] });
   assert.equal(await blocked.pagedAt(3.5), 'blocked');
 });
+
+test('the gauge lists a task whose upstream task is missing as soon as it alerts', async (t) => {
+  const { world, pagedAt, patch, sentBy } = await start(t, { alert_after: 100 }, () => ({ status: 200 }));
+  await world.create('dump', {}, () => ({ status: 200 }));
+  await patch({ after: ['dump'] });
+  await world.request('DELETE', 'dump');
+  assert.deepEqual([await pagedAt(0.5), await sentBy(0.5)], ['failing', ['failed 0']]);
+});
