@@ -13,10 +13,11 @@ export type MaskLevel = 'alerts' | 'credentials';
 const REFERENCE = /(\$\{(?:secret:[\w.-]+|(?:run|task)\.[^{}]{1,80})\})/;
 /** The text that can precede a reference without being part of a credential, such as `Bearer ` or `; session=`. */
 const LABEL = /^\W*(?:[a-z_-]{1,20}[ =]"?){0,2}$/i;
+const MASK_AFTER_DELIMITER = new RegExp(String.raw`(?:^|[:/\\?#&=}])${MASK}`);
 const URL_PARTS = /^(https?:[/\\]*|xcron:\/\/)([^/\\?#]*@)?([^/\\?#]*[/\\]?)([^?#]*)(.*)$/is;
 
 /** Whether a URL or a header value from a response has a mask. Old versions stored URLs with other ellipses. */
-export const hasMask = (text: string): boolean => new RegExp(`(?:^|[:/?#&=}])${MASK}`).test(text);
+export const hasMask = (text: string): boolean => MASK_AFTER_DELIMITER.test(text);
 
 const looksLikeToken = (text: string): boolean =>
   /^(?:basic|bearer) /i.test(text) ||

@@ -22,3 +22,20 @@ test('a response excerpt is hidden if its task cannot be read, because the task 
     );
   }
 });
+
+test("a viewer sees no masked value in a run's stack, progress or result, and sees the rest unchanged", async () => {
+  const url = 'https://shop.example/jobs?region=europe-west&token=hush-hush';
+  const { task } = new Scenario().create({ callback: { url, method: 'POST', headers: {}, body: null } });
+  const build = (token: string) => {
+    const text = `${token} in europe-west`;
+    const attempts = [{ version: task.version, excerpt: text, errorStack: text, word: { message: text } }];
+    return { executionId: 'e', taskId: task.taskId, attempts, output: `{"id":12345678901234567890,"got":"${text}"}` };
+  };
+  const run = build('hush-hush');
+  const read = async (name: string) => ok(name === 'taskSummary' ? task : [{ outcome: 'succeeded', execution: run }]);
+  const real = { read, view: async () => [run] } as unknown as SchedulerNode;
+  const node = createMaskedNode(real, 'credentials') as OpaqueReader;
+  assert.deepEqual(await node.read('jobOutcomes', {}), ok([{ outcome: 'succeeded', execution: build('*') }]));
+  assert.deepEqual(await node.view('withProgress', []), [build('*')]);
+  assert.deepEqual(run, build('hush-hush'));
+});

@@ -27,6 +27,7 @@ async function startWithTask(t: TestContext) {
   const path = `/v1/tasks/${id}`;
   for (const value of ['formerheader', 'currentheader']) {
     await call(ROOT_TOKEN, 'PATCH', path, { callback: { headers: { 'x-key': value } } });
+    await node.clock.advance('1s');
     await call(ROOT_TOKEN, 'POST', `${path}/run`, {});
     await node.clock.advance('2s');
   }
@@ -107,8 +108,8 @@ test('no write stores a mask, but text can have an ellipsis', async (t) => {
     );
   }
   const job = { app: 'shop', job: 'mail' };
-  assert.match(await send('POST', '/v1/jobs', { ...job, endpoint: callback.url }), REFUSAL);
-  assert.match(await send('POST', '/v1/jobs', { ...job, on_failure }), REFUSAL);
+  assert.match(await send('POST', '/v1/jobs', { jobs: [{ ...job, url: callback.url }] }), REFUSAL);
+  assert.match(await send('POST', '/v1/jobs', { jobs: [{ ...job, options: { on_failure } }] }), REFUSAL);
   assert.match(await send('POST', '/v1/notifications/test', { url: on_failure.url }), REFUSAL);
   assert.match(await send('POST', '/v1/cluster/set-target', { ...plain, health_check: callback.url }), REFUSAL);
 
