@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
+import { startRedis } from '../bench/bullmq.ts';
 import { createTempDir, spawnServer } from '../bench/own-servers.ts';
 import { sendJson } from '../harness/client.ts';
 import { openNatsCluster } from '../harness/nats-cluster.ts';
@@ -12,11 +13,11 @@ import { captureChildOutput } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { NEVER_DUE } from '../harness/schedules.ts';
 import { openSink } from '../harness/sink.ts';
-import { waitFor } from '../harness/wait.ts';
+import { until, waitFor } from '../harness/wait.ts';
 import { createAuthority } from '../node/delivery/http/self-signed.ts';
 import { readProjectFile } from '../support/project-files.ts';
 import { openBrowser, openPage } from '../ui/browser.ts';
-import { installCondaTool } from './conda-tools.ts';
+import { findCondaTool, installCondaTool } from './conda-tools.ts';
 import { KEYCLOAK_VERSION, type Keycloak, PASSWORD, startKeycloak } from './sign-on/keycloak.ts';
 
 const PROXY_VERSION = '7.15.1';
@@ -30,7 +31,18 @@ const CLIENT_SECRET = 'the-secret-of-the-client';
 /** Shorter than in the guide, so that the check sees tokens expire. */
 const TOKEN_LIFETIME_S = 40;
 const COOKIE_REFRESH = '5s';
-const GROUPS_BY_PERSON = { ada: ['billing', 'search'], bob: ['billing', 'search'], eve: ['billing'], joe: ['sales'] };
+/** A browser opens this many connections to one host. */
+const PARALLEL_REQUESTS = 6;
+/** Each person's fields of Keycloak's UserRepresentation. The `id` becomes the claim `sub`. */
+const PEOPLE = {
+  ada: { groups: ['billing', 'search'] },
+  bob: { groups: ['billing', 'search'] },
+  eve: { groups: ['billing'] },
+  joe: { groups: ['sales'] },
+  kim: { groups: ['billing'] },
+  max: { groups: ['billing'], id: 'id-of-max', email: undefined },
+  zoe: { groups: ['billing'], id: 'id-of-zoe', emailVerified: false },
+};
 
 /** Replaces the guide's example values, each of which must occur. */
 function adapt(block: string, replacements: Readonly<Record<string, string>>): string {
@@ -42,7 +54,7 @@ function adapt(block: string, replacements: Readonly<Record<string, string>>): s
   return text;
 }
 
-const toKeycloakUser = ([username, groups]: [string, readonly string[]]): object => ({
+const toKeycloakUser = ([username, fields]: [string, object]): object => ({
   username,
   enabled: true,
   email: `${username}@example.com`,
@@ -50,7 +62,7 @@ const toKeycloakUser = ([username, groups]: [string, readonly string[]]): object
   firstName: username,
   lastName: 'Example',
   credentials: [{ type: 'password', value: PASSWORD }],
-  groups,
+  ...fields,
 });
 
 test('the guide names the versions that this check runs', () => {
@@ -82,9 +94,14 @@ describe('single sign-on as in the guide', { skip: proxyProgram === null && 'mic
     const client = JSON.parse(adapt(CLIENT, { 'https://xcron.example.com': site }));
     await keycloak.createRealm({
       accessTokenLifespan: TOKEN_LIFETIME_S,
+      // Each refresh token is accepted once.
+      revokeRefreshToken: true,
+      refreshTokenMaxReuse: 0,
+      // Otherwise, Keycloak makes a person without an email address enter one.
+      requiredActions: [],
       clients: [{ ...client, secret: CLIENT_SECRET }],
       groups: ['billing', 'search', 'sales'].map((name) => ({ name })),
-      users: Object.entries(GROUPS_BY_PERSON).map(toKeycloakUser),
+      users: Object.entries(PEOPLE).map(toKeycloakUser),
     });
 
     const addresses = {
@@ -116,7 +133,16 @@ describe('single sign-on as in the guide', { skip: proxyProgram === null && 'mic
     const { cert, key } = authority.issue('xcron.example.test');
     write('xcron.example.com.crt', cert);
     write('xcron.example.com.key', key);
-    const local = { '0.0.0.0:443': `127.0.0.1:${port}`, 'http://127.0.0.1:8000': followerUrl };
+    const redis = await startRedis(cleanup, findCondaTool('redis-server', 'redis-server') as string);
+    await waitFor(
+      () => isListening(Number(redis.port)),
+      () => 'Redis did not start',
+    );
+    const local = {
+      '0.0.0.0:443': `127.0.0.1:${port}`,
+      'http://127.0.0.1:8000': followerUrl,
+      '127.0.0.1:6379': `127.0.0.1:${redis.port}`,
+    };
     write('oauth2-proxy.cfg', adapt(PROXY_CONFIG, { ...addresses, ...local, '"1m"': `"${COOKIE_REFRESH}"` }));
     const PATH = [dirname(proxyProgram as string), process.env.PATH].join(delimiter);
     const env = { PATH, CLIENT_SECRET, SSL_CERT_FILE: authorityFile };
@@ -148,7 +174,9 @@ describe('single sign-on as in the guide', { skip: proxyProgram === null && 'mic
     await page.locator('#username').fill(username);
     await page.locator('#password').fill(PASSWORD);
     await page.getByRole('button', { name: 'Sign In' }).click();
-    await page.getByRole('navigation', { name: 'Pages' }).waitFor();
+    const proxyError = page.getByText('Internal Server Error');
+    await page.getByRole('navigation', { name: 'Pages' }).or(proxyError).waitFor();
+    assert.equal(await proxyError.count(), 0, `the proxy rejected ${username}`);
     return page;
   }
 
@@ -207,6 +235,41 @@ describe('single sign-on as in the guide', { skip: proxyProgram === null && 'mic
     await page.getByRole('button', { name: 'Sign In' }).click();
     await page.getByText('Account is disabled').waitFor();
   });
+
+  test('a person stays signed in after her browser was offline for longer than a token lasts', async (t) => {
+    const page = await signIn(t, 'kim', '#/tasks');
+    await page.getByText('live', { exact: true }).waitFor();
+    await page.context().setOffline(true);
+    const expiredAtMs = Date.now() + (TOKEN_LIFETIME_S + 1) * 1_000;
+    await until(
+      () => Date.now() > expiredAtMs,
+      () => 'the token has not expired',
+      TOKEN_LIFETIME_S * 4_000,
+    );
+    await page.context().setOffline(false);
+    // Chromium sends requests for the same URL one after another, unless they bypass its cache.
+    const request = `fetch('v1/whoami', { cache: 'no-store' })`;
+    const statuses = await page.evaluate(
+      `Promise.all(Array.from({ length: ${PARALLEL_REQUESTS} }, async () => (await ${request}).status))`,
+    );
+    assert.deepEqual(statuses, Array(PARALLEL_REQUESTS).fill(200));
+
+    // A provider may end the session once it has seen a refresh token twice, so the next refresh must succeed too.
+    const readExpiry = (): Promise<string> =>
+      page.evaluate(`${request}.then(async (r) => (await r.json()).expires_at)`);
+    const expiry = await readExpiry();
+    await waitFor(async () => (await readExpiry()) > expiry, readExpiry);
+    await createTask('billing', 'reminders');
+    await page.getByRole('row', { name: 'reminders' }).waitFor();
+  });
+
+  for (const [username, email] of Object.entries({ max: 'no email address', zoe: 'an unverified email address' }))
+    test(`a person with ${email} gets in, and is named by the provider's ID`, async (t) => {
+      const page = await signIn(t, username, '');
+      await page.getByText('editor in billing').waitFor();
+      const name = await page.evaluate(`fetch('v1/whoami').then(async (response) => (await response.json()).name)`);
+      assert.equal(name, `user:sub:id-of-${username}`);
+    });
 
   test('a person whose groups have no grant is told so', async (t) => {
     const page = await signIn(t, 'joe', '');
