@@ -1,3 +1,4 @@
+import { maskEchoedUrl } from '../../tasks/notifications/url-setting.ts';
 import { isSuccessResponse } from '../../tasks/runs/outcome.ts';
 import { RECORDED_WAIT_MIN_MS, totalWaitMs, type WithheldCause } from '../../tasks/runs/waits.ts';
 import type { AttemptReport } from '../rpc/messages.ts';
@@ -22,6 +23,14 @@ export function toAttemptOutcome(outcome: CallbackOutcome, isJob: boolean): Atte
   // No report follows a status of `or_status`, so it ends the run.
   const isAccepted = isJob && outcome.kind === 'response' && isSuccessResponse(outcome) && outcome.status < 300;
   return isAccepted ? { ...outcome, isAccepted } : outcome;
+}
+
+/** Keeps a node's alert URL out of the log. An error page or a redirect can repeat it. */
+export function maskOutcome(outcome: CallbackOutcome, url: string): CallbackOutcome {
+  if (outcome.kind === 'error') return { ...outcome, detail: maskEchoedUrl(outcome.detail, url) };
+  if (outcome.kind !== 'response') return outcome;
+  const { output: _, excerpt, ...rest } = outcome;
+  return { ...rest, excerpt: excerpt && maskEchoedUrl(excerpt, url) };
 }
 
 /** The causes that the sender knows by itself. For the other reasons, the dispatcher knows why it has refused. */

@@ -9,7 +9,7 @@ import { NOTIFICATION_TAG } from './notification-tag.ts';
 import type { Placement } from './recipient-groups.ts';
 
 /** Where and how a notification is sent. */
-export interface NotificationRecipient {
+export interface NotificationRecipient extends Pick<TaskDefinition, 'urlSetting'> {
   readonly url: string;
   readonly headers?: Callback['headers'];
   readonly format?: NotificationFormat;
@@ -55,6 +55,7 @@ export function buildNotificationTask(
     ...(successIf === undefined ? {} : { successIf }),
     // A failed notification creates no further notification, which could loop forever.
     onFailure: { url: null },
+    ...(receiver.urlSetting && { urlSetting: receiver.urlSetting }),
   };
 }
 

@@ -20,7 +20,7 @@ test("below the operator's role, no response shows an alert URL of the node, and
   const url = `${origin}/privatetopic?key=k3y-0f-the-b0t`;
   const directory = createTemporaryDirectory(t);
   const start = (flags: string[]) => startNodeProcess(directory, { flags, environment: { XCRON_API_TOKEN: ADMIN } });
-  let node = await start(['--on-failure-url', url]);
+  let node = await start(['--on-failure-url', url, '--feature-level', '19']);
   const restricted = new Set<string>();
   async function call(token: string, method: string, path: string, body?: object) {
     const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };

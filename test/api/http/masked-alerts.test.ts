@@ -6,11 +6,11 @@ import { ROOT_TOKEN, startTenantNode } from '../../support/tenant-node.ts';
 const SECRET_PATH = '/privatetopic?key=k3y-0f-the-b0t';
 const HIDDEN = /privatetopic|k3y-0f-the-b0t/;
 
-/** Starts a node whose alert has failed with an error page that repeats its URL. */
+/** Starts a node whose alert has failed with an error page that repeats its URL, which level 19 stores. */
 async function setUp(t: TestContext) {
   const chat = await startHttpTarget(t, ({ url }, response) => response.writeHead(400).end(`Cannot POST ${url}`));
   const { origin } = new URL(chat.url);
-  const node = await startTenantNode(t, {}, { on_failure_url: origin + SECRET_PATH });
+  const node = await startTenantNode(t, {}, { on_failure_url: origin + SECRET_PATH, feature_level: '19' });
   const editor = await node.createToken('editor', {});
   const read = async (token: string, path: string) => JSON.stringify(await node.call(token, 'GET', path));
   // The first read starts the trace.

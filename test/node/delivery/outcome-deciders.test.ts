@@ -19,7 +19,7 @@ function getAlertSignature(fields: Partial<TaskDraft>): string | undefined {
   const appendNotifications = createNotificationAppender(
     {
       clock: { nowMs: () => nowMs },
-      onFailureUrl: 'https://operator.example/',
+      recipientOf: () => ({ url: 'https://operator.example/' }),
       secrets: SECRETS,
     },
     createTaskIdGenerator({ meta: () => given.state.meta(), group: 0 }),

@@ -68,7 +68,7 @@ export function createMaskedNode(node: SchedulerNode, level: MaskLevel): Schedul
 
 /** Any other change could store the mask, or reveal the URL: a further tag would, as would an `on_failure`. */
 export function checkMaskedChange({ definition }: TaskSummary, { callback, ...rest }: TaskChanges): ApiError | null {
-  if (!mayBeNodeAlert(definition) || !definition.callback.url.endsWith(MASK)) return null;
+  if (definition.urlSetting || !mayBeNodeAlert(definition) || !definition.callback.url.endsWith(MASK)) return null;
   if (callback?.url.endsWith(MASK) === false && Object.keys(rest).length === 0) return null;
   return apiError('forbidden', 'the URL of this notification is masked: send only a new URL, or use the role operator');
 }

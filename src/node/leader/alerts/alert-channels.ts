@@ -3,17 +3,20 @@ import { setBounded } from '../../../lib/collections/recent-map.ts';
 import type { ProblemCheck } from '../../../tasks/cluster/problems.ts';
 import type { TaskEvent } from '../../../tasks/evolve/event.ts';
 import type { Attempt } from '../../../tasks/execution.ts';
-import { mayBeNodeAlert } from '../../../tasks/notifications/node-alert.ts';
+import { maskCallback, mayBeNodeAlert } from '../../../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
+import type { AlertUrls } from '../../../tasks/notifications/url-setting.ts';
 import { describeAttemptError } from '../../../tasks/runs/attempt-errors.ts';
-import type { TaskId } from '../../../tasks/task.ts';
+import type { TaskId, UrlSetting } from '../../../tasks/task.ts';
 import type { DefinitionSummary, TaskSummary } from '../../../tasks/task-summary.ts';
 import type { NodeContext } from '../../replication/node-context.ts';
 import type { TargetHealthTracker } from '../../scheduler/breaker/target-health.ts';
 import type { LeaderEvents } from '../events.ts';
 
 interface AlertChannelOptions extends Pick<NodeContext, 'projection' | 'meta' | 'clock'> {
-  readonly urls: Readonly<Record<'failure' | 'target' | 'problem', string | null>>;
+  readonly urls: AlertUrls;
+  /** When an alert last had to wait for each setting that this node lacks. */
+  readonly missingSettings: ReadonlyMap<UrlSetting, number>;
   readonly events: Pick<LeaderEvents, 'alertChannelChanged'>;
   readonly health: Pick<TargetHealthTracker, 'breakerOf'>;
 }
@@ -55,7 +58,8 @@ export class AlertChannels {
       if (!isFailure && event.type !== 'ExecutionSucceeded') continue;
       this.#unsent.delete(event.taskId);
       const task = this.#options.projection.entities.task(event.taskId);
-      if (task !== undefined && this.#isAlert(task)) record(this.#term.outcomes, task, isFailure ? event : null, atMs);
+      if (task !== undefined && this.#isAlert(task))
+        this.#record(this.#term.outcomes, task, isFailure ? event : null, atMs);
     }
   }
 
@@ -66,7 +70,17 @@ export class AlertChannels {
       term.outcomes = new Map([...recalled, ...term.outcomes]);
       term.hasRecalled = true;
     }
-    return [...this.#names].map(([url, name]) => this.#checkChannel(url, name));
+    return [...[...this.#names].map(([url, name]) => this.#checkChannel(url, name)), ...this.#checkMissingSettings()];
+  }
+
+  #checkMissingSettings(): readonly ProblemCheck[] {
+    const { clock, missingSettings } = this.#options;
+    return [...missingSettings].flatMap(([name, atMs]) => {
+      if (Math.abs(clock.nowMs() - atMs) >= FAILING_AFTER_MS) return [];
+      const subject = `--on-${name}-url`;
+      const text = `Alerts to ${subject} are waiting, because the leader lacks that setting: set it on every node`;
+      return { kind: 'alerts_failing', subject, state: 'failed', text };
+    });
   }
 
   #checkChannel(url: string, name: string): ProblemCheck {
@@ -96,7 +110,9 @@ export class AlertChannels {
 
   /** If other tasks have opened the circuit breaker of its target, an alert waits without an attempt. */
   #findHold(url: string) {
-    const alert = this.#unsent.values().find(({ callback }) => callback.url === url);
+    // The setting may have moved to another origin, of which that circuit breaker says nothing.
+    const forms = [url, maskCallback({ url }).url];
+    const alert = this.#unsent.values().find((one) => this.#urlOf(one) === url && forms.includes(one.callback.url));
     const breaker = alert && this.#options.health.breakerOf(alert);
     return breaker?.state === 'down' ? { status: null, error: breaker.reason, atMs: breaker.sinceMs } : null;
   }
@@ -109,7 +125,7 @@ export class AlertChannels {
     for (const task of await projection.listTaskSummaries(filter, null, RECALLED_TASKS_MAX)) {
       if (!this.#isAlert(task)) continue;
       if (task.nextAtMs !== null) this.#trackUnsent(task);
-      const sinceMs = this.#findProblem(task.definition.callback.url)?.sinceMs ?? clock.nowMs() - HOUR_MS;
+      const sinceMs = this.#findProblem(this.#urlOf(task.definition))?.sinceMs ?? clock.nowMs() - HOUR_MS;
       for (const attempt of (await projection.readExecution(task.taskId, task.runCount))?.attempts ?? []) {
         const atMs = attempt.endedAtMs ?? 0;
         const hasOutcome = attempt.result === 'failed' || attempt.result === 'succeeded';
@@ -118,12 +134,24 @@ export class AlertChannels {
     }
     const outcomes: Outcomes = new Map();
     for (const { task, attempt, atMs } of ended.sort((one, other) => one.atMs - other.atMs))
-      record(outcomes, task, attempt.result === 'failed' ? attempt : null, atMs);
+      this.#record(outcomes, task, attempt.result === 'failed' ? attempt : null, atMs);
     return outcomes;
   }
 
   #isAlert({ definition }: Pick<TaskSummary, 'definition'>): boolean {
-    return mayBeNodeAlert(definition) && this.#names.has(definition.callback.url);
+    return mayBeNodeAlert(definition) && this.#names.has(this.#urlOf(definition));
+  }
+
+  #urlOf({ callback, urlSetting }: DefinitionSummary): string {
+    return (urlSetting && this.#options.urls[urlSetting]) ?? callback.url;
+  }
+
+  /** A test can end a problem but starts none, because it may try another format, and its sender sees the failure. */
+  #record(outcomes: Outcomes, { definition }: TaskSummary, failure: Failure | null, atMs: number): void {
+    const url = this.#urlOf(definition);
+    if (failure === null) outcomes.set(url, null);
+    else if (!isTest(definition) && !outcomes.get(url))
+      outcomes.set(url, { status: failure.status, error: failure.error, atMs });
   }
 
   #findProblem(url: string) {
@@ -134,11 +162,3 @@ export class AlertChannels {
 }
 
 const isTest = ({ name }: DefinitionSummary): boolean => name === 'test notification';
-
-/** A test can end a problem but starts none, because it may try another format, and its sender sees the failure. */
-function record(outcomes: Outcomes, { definition }: TaskSummary, failure: Failure | null, atMs: number): void {
-  const { url } = definition.callback;
-  if (failure === null) outcomes.set(url, null);
-  else if (!isTest(definition) && !outcomes.get(url))
-    outcomes.set(url, { status: failure.status, error: failure.error, atMs });
-}

@@ -83,6 +83,7 @@ const OPTIONAL_FIELDS: ReadonlyMap<string, Validator> = new Map([
   ['isTimeoutAutomatic', (value) => value === true],
   ['hasJobRetention', (value) => value === true],
   ['hasTaskUrl', (value) => value === true],
+  ['urlSetting', (value) => value === 'failure' || value === 'target' || value === 'problem'],
   ...TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored }]) =>
     typeof position === 'number' ? [[member, isValidStored] as const] : [],
   ),

@@ -58,6 +58,14 @@ export class SenderAssigner {
     return workers.isPolling(app, jobType) && (sender === undefined || sender.nodeId === nodeId) ? forPoll : sender;
   }
 
+  /** A sender node may lack the alert URLs, so the leader sends. A voter stands in during a detour or a drain. */
+  assignAlert(key: TargetQueueKey): ClaimHolder {
+    const { self, senders } = this.#options;
+    const voters = senders.eligible.filter(({ isSenderNode }) => !isSenderNode).map(({ holder }) => holder);
+    const detour = this.#detourOf(key.target);
+    return voters.find((holder) => holder === detour) ?? voters[0] ?? self;
+  }
+
   /** Returns the node that sends the next HTTP request of this queue. */
   senderOf(key: TargetQueueKey): ClaimHolder | undefined {
     const { senders } = this.#options;

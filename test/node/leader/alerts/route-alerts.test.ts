@@ -41,7 +41,7 @@ class RouteOutages extends GroupScenario {
       events: { targetsChanged: () => {} },
       identity: { nodeId: 'n1' },
       meta,
-      onTargetUrl: 'https://operator.example/',
+      recipientOf: () => ({ url: 'https://operator.example/' }),
       notificationFormat: 'json',
       health: { isLeading: true, outages: this.#routes },
       watchList: { list: () => [] },

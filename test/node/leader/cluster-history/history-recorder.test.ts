@@ -42,7 +42,13 @@ function createLeader(...names: readonly string[]) {
   const witness = { marks: { adoptNewest: () => null, onLeaderMark() {} }, findStall() {}, nextReport() {} };
   const clock = { nowMs: () => core.monotonicMs, monotonicMs: () => core.monotonicMs };
   const recorder = new HistoryRecorder({
-    downtime: new DowntimeRecorder({ core, clock, witness, meta: () => scenario.state.meta(), recipient: null }),
+    downtime: new DowntimeRecorder({
+      core,
+      clock,
+      witness,
+      meta: () => scenario.state.meta(),
+      recipientOf: () => null,
+    }),
     identity: { nodeId: 'n1', instance: 'i', incarnation: 1 },
     projection: { entities: scenario.state },
     isDraining: ({ nodeId }: { readonly nodeId: string }) => stopping.has(nodeId),

@@ -9,6 +9,7 @@ import { NOTIFICATION_FORMATS } from '../../../../tasks/notifications/format-nam
 import { formatOf, successRuleOf } from '../../../../tasks/notifications/formats.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { NotificationRecipient } from '../../../../tasks/notifications/notification-task.ts';
+import { referToSetting } from '../../../../tasks/notifications/url-setting.ts';
 import type { Task } from '../../../../tasks/task.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import { parseJsonBody } from '../../requests/json-body.ts';
@@ -90,7 +91,7 @@ export const testNotificationRoute = defineRoute({
     const task =
       input.task === undefined ? null : await findTask({ ...request, params: { task_id: input.task } }, context.node);
     if (task !== null && 'failed' in task) return task;
-    // The notification task contains its URL. The node's URLs can be credentials, so that task gets no namespace.
+    // The node's URLs can be credentials, so their notifications get no namespace.
     const owner = usesNodeUrl(input, task) ? context.unscoped : context;
     if (owner === undefined)
       return apiError(
@@ -116,11 +117,15 @@ export const testNotificationRoute = defineRoute({
     if (!draft.ok) return draft.error;
     // A URL from the request stays masked, because an operator may be trying it for the node.
     const hasTaskUrl = task !== null && !usesNodeUrl(input, task);
+    const { on = 'failure' } = input;
+    const level = node.status().featureLevel?.current ?? 0;
+    const stored = on !== 'success' && usesNodeUrl(input, task) ? referToSetting(to.url, on, level) : null;
     const outcome = await node.submit(
       {
         type: 'CreateTask',
         draft: {
           ...draft.value,
+          ...(stored && { callback: { ...draft.value.callback, url: stored.url }, urlSetting: stored.urlSetting }),
           ...(successIf && { successIf }),
           ...(hasTaskUrl && { hasTaskUrl }),
           ...(namespace === undefined ? {} : { namespace }),

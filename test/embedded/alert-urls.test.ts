@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { movableClock, startNode } from '../../src/embedded/embedded.ts';
+import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
+import { startHttpTarget } from '../node/delivery/http/test-servers.ts';
+
+const TOKEN = 'token-of-the-administrator';
+const PATH = '/privatetopic?key=k3y-0f-the-b0t';
+const HIDDEN = /privatetopic|k3y-0f-the-b0t/;
+
+/** Starts a node whose alert has failed with a response that repeats its URL. */
+async function setUp(t: TestContext, status: number, extraSettings: object = {}) {
+  const chat = { status, paths: [] as string[] };
+  const target = await startHttpTarget(t, ({ url }, response) => {
+    if (url === '/work') return response.writeHead(400).end();
+    chat.paths.push(url);
+    return response.writeHead(chat.status, { location: `/v2${url}` }).end(`Cannot POST ${encodeURIComponent(url)}`);
+  });
+  const { origin } = new URL(target.url);
+  const dataDir = createTemporaryDirectory(t);
+  const clock = movableClock('2027-01-04T00:00:00Z');
+  const start = (settings: object) => startNode({ clock, dataDir, token: TOKEN, settings, log: () => {} });
+  let node = await start({ on_failure_url: origin + PATH, ...extraSettings });
+  const stop = () => node.stop();
+  async function call(method: string, path: string, body?: object) {
+    const headers = { authorization: `Bearer ${TOKEN}`, 'content-type': 'application/json' };
+    const response = await fetch(node.url + path, { method, headers, body: JSON.stringify(body) });
+    const text = await response.text();
+    await clock.advance('1s');
+    return { status: response.status, text };
+  }
+  async function restart(settings: object): Promise<void> {
+    await stop();
+    node = await start(settings);
+  }
+  await call('POST', '/v1/tasks', { schedule: 'now', callback: { url: `${origin}/work` } });
+  const [alert] = JSON.parse((await call('GET', '/v1/tasks?tag=xcron:notice')).text).items;
+  return { chat, origin, dataDir, call, restart, stop, alert, path: `/v1/tasks/${alert.id}` };
+}
+
+for (const status of [301, 404])
+  test(`no read, backup or file has an alert URL that a response with ${status} repeats`, async (t) => {
+    const { chat, origin, dataDir, call, stop, alert, path } = await setUp(t, status);
+    try {
+      for (const on of ['failure', 'target', 'problem']) await call('POST', '/v1/notifications/test', { on });
+      assert.deepEqual(chat.paths, [PATH, PATH, PATH, PATH]);
+      assert.equal(alert.callback.url, `${origin}/…`);
+      assert.match((await call('GET', `${path}/executions/1`)).text, /Cannot POST|\/v2/);
+      for (const route of ['/v1/tasks', `${path}/executions/1`, '/v1/dead-letters', '/v1/targets', '/v1/backup']) {
+        const read = await call('GET', route);
+        assert.equal(read.status, 200, route);
+        assert.doesNotMatch(read.text, HIDDEN, route);
+      }
+    } finally {
+      await stop();
+    }
+    const files = readdirSync(dataDir, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+    const stored = files.map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1')).join();
+    assert.ok(stored.includes('xcron:notice'));
+    assert.ok(!HIDDEN.test(stored));
+  });
+
+test("no write can name a setting, or change the request that goes to the node's URL", async (t) => {
+  const { chat, origin, call, stop, alert, path } = await setUp(t, 404);
+  try {
+    const changes = [
+      { callback: { method: 'DELETE' } },
+      { callback: alert.callback },
+      { success_if: { contains: ['k'] } },
+    ];
+    for (const change of changes) assert.match((await call('PATCH', path, change)).text, /with a new URL/);
+    const callback = { url: `${origin}/mine` };
+    for (const copy of [{ callback: alert.callback }, { callback, urlSetting: 'failure' }])
+      assert.ok((await call('POST', '/v1/tasks', { schedule: 'now', ...copy })).status >= 400);
+    await call('POST', '/createTask', { type: 1, format: 'now', callback, urlSetting: 'failure' });
+    chat.status = 200;
+    assert.equal((await call('PATCH', path, { callback })).status, 200);
+    await call('POST', '/v1/dead-letters/retry', { filter: { tag: 'xcron:notice' } });
+    assert.deepEqual(new Set(chat.paths.slice(1)), new Set(['/mine']));
+  } finally {
+    await stop();
+  }
+});
+
+test('level 19 stores the URL for the previous release, and that alert is sent after the upgrade', async (t) => {
+  const { chat, origin, call, restart, stop, alert } = await setUp(t, 404, { feature_level: 19 });
+  try {
+    const tested = JSON.parse((await call('POST', '/v1/notifications/test', {})).text);
+    assert.deepEqual([alert.callback.url, tested.callback.url], [origin + PATH, origin + PATH]);
+    await restart({});
+    chat.status = 200;
+    await call('POST', '/v1/dead-letters/retry', { filter: { task_id: alert.id } });
+    assert.deepEqual(chat.paths, [PATH, PATH, PATH]);
+  } finally {
+    await stop();
+  }
+});
+
+test('neither --print-config nor the error for an invalid value shows an alert or heartbeat URL', async (t) => {
+  const cwd = createTemporaryDirectory(t);
+  for (const flag of ['--on-failure-url', '--on-target-url', '--on-problem-url', '--heartbeat-url'])
+    for (const scheme of ['https', 'htps']) {
+      const args = ['serve', '--print-config', '--data-dir', cwd, flag, `${scheme}://chat.example${PATH}`];
+      const printed = JSON.stringify(await runCliInProcess(args));
+      assert.match(printed, new RegExp(`${flag.slice(2).replaceAll('-', '_')}[ =]+\\((set, )?not shown`));
+      assert.doesNotMatch(printed, HIDDEN);
+    }
+});
