@@ -40,6 +40,7 @@ export interface RequestToken {
 }
 
 const addToken = (secrets: SecretStore, token: RequestToken): SecretStore => ({
+  ...secrets,
   read: (name) => (name === token.name ? ok(token.values) : secrets.read(name)),
 });
 
@@ -69,11 +70,10 @@ export function interpolateAndSign(
   const wire = buildRequestHeaders({ ...request, headers: headers.value }, startedAtMs, userAgent);
   if (request.report !== undefined) exposed.set(REPORT_TOKEN_HEADER, [request.report.token]);
   if (request.signature === undefined) return ok({ path: interpolated.value, wire, exposed });
-  const found = secrets.read(request.signature);
+  const found = readAndExpose(request.signature, secrets, exposed);
   if (!found.ok) return found;
   const keys = parseSigningKeys(request.signature, found.value);
   if (!keys.ok) return keys;
-  markExposed(exposed, request.signature, found.value);
   const signed = { id: request.executionId, timestamp: formatUnixSeconds(startedAtMs), body: request.body ?? '' };
   wire.push('webhook-signature', signCallback(signed, keys.value));
   return ok({ path: interpolated.value, wire, exposed });
@@ -108,7 +108,7 @@ export function needsSecrets({ signature, report, headers, url }: CallbackReques
   return false;
 }
 
-/** Returns the secrets that a task's callback was sent with, as far as this node can still read them. */
+/** Returns the secrets that a task's callback was sent with, as far as this node knows them. */
 export function collectExposedSecrets(
   { url, headers, signature }: Pick<CallbackRequest, 'url' | 'headers'> & { readonly signature: string | undefined },
   secrets: SecretStore,
@@ -116,20 +116,28 @@ export function collectExposedSecrets(
   const exposed: ExposedSecrets = new Map();
   interpolateHeaders(headers, secrets, exposed);
   interpolatePath(url, secrets, exposed);
-  const found = signature === undefined ? null : secrets.read(signature);
-  if (signature !== undefined && found?.ok === true) markExposed(exposed, signature, found.value);
+  if (signature !== undefined) readAndExpose(signature, secrets, exposed);
   return exposed;
 }
 
 /** Adds every secret of the store, for a request that is no longer known. Each may have been sent as `Basic` credentials. */
 export function markAllExposed(exposed: ExposedSecrets, secrets: SecretStore, namespace: string | undefined): void {
   for (const name of secrets.listNames?.(namespace) ?? []) {
-    const found = secrets.read(name, namespace);
-    if (!found.ok) continue;
-    const [value = ''] = found.value;
-    markExposed(exposed, name, [...found.value, ...credentialsIn(value), ...credentialsIn(`Basic ${value}`)]);
+    const found = readAndExpose(name, scopeSecrets(secrets, namespace), exposed);
+    if (found.ok) markExposed(exposed, name, listPossibleLogins(found.value[0] ?? ''));
   }
 }
+
+/** Also marks the former values of the secret, because its file may have changed since the target got the request. */
+function readAndExpose(name: string, secrets: SecretStore, exposed: ExposedSecrets): Result<readonly string[], string> {
+  const found = secrets.read(name);
+  const current = found.ok ? found.value : [];
+  const former = secrets.listRecent?.(name).filter((line) => !current.includes(line)) ?? [];
+  markExposed(exposed, name, [...current, ...former, ...former.flatMap(listPossibleLogins)]);
+  return found;
+}
+
+const listPossibleLogins = (value: string): readonly string[] => [value, `Basic ${value}`].flatMap(credentialsIn);
 
 /** Merges the values of a secret, which can be referenced several times and also sign the request. */
 export const markExposed = (exposed: ExposedSecrets, name: string, texts: readonly string[]): unknown =>
@@ -138,9 +146,8 @@ export const markExposed = (exposed: ExposedSecrets, name: string, texts: readon
 function interpolateHeaders(headers: Headers, secrets: SecretStore, exposed: ExposedSecrets): Result<Headers, string> {
   let missing: Result<never, string> | null = null;
   for (const name of Object.values(headers).flatMap(secretNamesIn)) {
-    const found = secrets.read(name);
-    if (found.ok) markExposed(exposed, name, found.value);
-    else missing ??= found;
+    const found = readAndExpose(name, secrets, exposed);
+    if (!found.ok) missing ??= found;
   }
   const lookUp = (_: string, name: string): string => exposed.get(name)?.[0] ?? '';
   const interpolated = Object.entries(headers).map(
@@ -172,12 +179,11 @@ function interpolatePath(path: string, secrets: SecretStore, exposed: ExposedSec
   let missing: Result<never, string> | null = null;
   const queryAt = path.indexOf('?');
   const interpolated = path.replace(REFERENCE_IN_URL, (_, name: string, at: number) => {
-    const found = secrets.read(name);
+    const found = readAndExpose(name, secrets, exposed);
     if (!found.ok) {
       missing ??= found;
       return '';
     }
-    markExposed(exposed, name, found.value);
     const [secret = ''] = found.value;
     const isInPath = queryAt === -1 || at < queryAt;
     const encoded = PERCENT_ENCODED.test(secret) && secret.includes('%') ? secret : encodeURIComponent(secret);

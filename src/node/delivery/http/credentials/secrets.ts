@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Clock } from '../../../../lib/base/clock.ts';
 import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { setNewest } from '../../../../lib/collections/recent-map.ts';
 import { decodeText } from '../../../../lib/text/text-encoding.ts';
 import { describeInvalidCharacter, isQuoted, splitSecretLines } from './secret-text.ts';
 import { groupWrappedLines } from './signatures.ts';
@@ -18,13 +19,20 @@ export interface SecretStore {
    * others are also accepted during a rotation. A secret of `namespace` takes precedence over a shared one.
    */
   read(name: string, namespace?: string): Result<readonly string[], string>;
+  /** Lists the lines that `read` has recently returned, newest first. A target can repeat one that was replaced. */
+  listRecent?(name: string, namespace?: string): readonly string[];
   /** Lists the names that a task of `namespace` might reference. `read` can still refuse some of them. */
   listNames?(namespace?: string): readonly string[];
 }
 
 /** Returns the secrets that the tasks of a namespace can use. */
 export const scopeSecrets = (secrets: SecretStore, namespace: string | undefined): SecretStore =>
-  namespace === undefined ? secrets : { read: (name) => secrets.read(name, namespace) };
+  namespace === undefined
+    ? secrets
+    : {
+        read: (name) => secrets.read(name, namespace),
+        listRecent: (name) => secrets.listRecent?.(name, namespace) ?? [],
+      };
 
 /** Explains why a name such as `billing/key` is invalid. */
 export const SECRET_PATH_MESSAGE =
@@ -50,6 +58,9 @@ const SECRET_LINES_MAX = 8;
 /** How long a secret is cached, so that a burst of callbacks reads it from disk only once. */
 const CACHE_TTL_MS = 1_000;
 const CACHE_SIZE_MAX = 1_000;
+const RECENT_LINES_MAX = 2 * SECRET_LINES_MAX;
+/** A shared secret counts once for each namespace that uses it. */
+const RECENT_SECRETS_MAX = 10_000;
 
 /** `billing-key` is XCRON_SECRET_BILLING_KEY. */
 const VARIABLE_PREFIX = 'XCRON_SECRET_';
@@ -58,6 +69,7 @@ export const toSecretEnvVarName = (name: string): string =>
 
 export function createSecretStore({ clock, directory, environment, onWarning }: SecretsOptions): SecretStore {
   const cache = new Map<string, { readonly untilMs: number; readonly found: Result<readonly string[], string> }>();
+  const recent = new Map<string, readonly string[]>();
   const loadSecret = (name: string, namespace: string | undefined): Result<readonly string[], string> => {
     if (!SECRET_NAME_REGEX.test(name))
       return refused(
@@ -91,8 +103,11 @@ export function createSecretStore({ clock, directory, environment, onWarning }: 
       const warning = found.ok ? warningFor(name, found.value) : null;
       if (warning !== null) onWarning?.(name, warning);
       cache.set(key, { untilMs: clock.monotonicMs() + CACHE_TTL_MS, found });
+      const lines = found.ok ? [...new Set([...found.value, ...(recent.get(key) ?? [])])] : null;
+      if (lines !== null) setNewest(recent, key, lines.slice(0, RECENT_LINES_MAX), RECENT_SECRETS_MAX);
       return found;
     },
+    listRecent: (name, namespace) => recent.get(`${namespace ?? ''}/${name}`) ?? [],
     listNames(namespace) {
       const variables = Object.keys(environment).filter((name) => name.startsWith(VARIABLE_PREFIX));
       const shared = directory === null ? [] : listFiles(directory);

@@ -1,11 +1,20 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, type TestContext, test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { removeOwn } from '../../../../../ops/tools/remove-own.mjs';
-import { createSecretStore, type SecretStore } from '../../../../../src/node/delivery/http/credentials/secrets.ts';
+import {
+  collectExposedSecrets,
+  interpolateAndSign,
+} from '../../../../../src/node/delivery/http/credentials/interpolate-secrets.ts';
+import {
+  createSecretStore,
+  type SecretStore,
+  scopeSecrets,
+} from '../../../../../src/node/delivery/http/credentials/secrets.ts';
+import { redactResult } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import { verifyCallback } from '../../../../../src/webhook/webhook.ts';
 import { createCallbackRequest, createTestSender, sendAndWait } from '../sender-fixture.ts';
 import { startHttpTarget } from '../test-servers.ts';
@@ -40,6 +49,63 @@ function createSecretsFixture(t: TestContext, environment: Readonly<Record<strin
     },
   };
 }
+
+describe('the former values of a secret', () => {
+  const KEY_REFERENCE = reference('key');
+  const redact = (
+    text: string,
+    secrets: SecretStore,
+    fields: object = { headers: { 'x-key': KEY_REFERENCE } },
+  ): string =>
+    redactResult(text, collectExposedSecrets({ url: '/', headers: {}, signature: undefined, ...fields }, secrets));
+
+  test('they are redacted after the file is overwritten or deleted, wherever the task references it', (t) => {
+    const { secrets, directory, write, expireCache } = createSecretsFixture(t);
+    const login = btoa('ops:opensesame');
+    write('key', login);
+    secrets.read('key');
+    for (const change of [() => write('key', 'replacement'), () => unlinkSync(join(directory, 'key'))]) {
+      change();
+      expireCache();
+      for (const fields of [undefined, { url: `/?k=${KEY_REFERENCE}` }, { signature: 'key' }])
+        for (const text of [login, 'opensesame', 'replacement'])
+          assert.equal(redact(text, secrets, fields), KEY_REFERENCE);
+    }
+  });
+
+  test('they are never sent, and the newest 16 are redacted from a response', (t) => {
+    const { secrets, write, expireCache } = createSecretsFixture(t);
+    const request = {
+      url: '/',
+      headers: { 'x-key': KEY_REFERENCE },
+      executionId: '1-1',
+      scheduledAtMs: 0,
+      namespace: 'shop',
+    };
+    const prepared = Array.from({ length: 17 }, (_, at) => {
+      write('key', `value-${at}.`);
+      expireCache();
+      return interpolateAndSign(request, '/', 0, 'test', secrets);
+    }).at(-1);
+    assert.ok(prepared?.ok);
+    assert.deepEqual(
+      prepared.value.wire.filter((text) => String(text).includes('value-')),
+      ['value-16.'],
+    );
+    assert.equal(redactResult('value-0. value-1.', prepared.value.exposed), `value-0. ${KEY_REFERENCE}`);
+  });
+
+  test('another namespace cannot confirm a guess of them', (t) => {
+    const { secrets, directory, write, expireCache } = createSecretsFixture(t);
+    mkdirSync(join(directory, 'shop'));
+    write('shop/key', 'original');
+    secrets.read('key', 'shop');
+    write('shop/key', 'replacement');
+    expireCache();
+    assert.equal(redact('original', scopeSecrets(secrets, 'shop')), KEY_REFERENCE);
+    for (const other of ['blog', undefined]) assert.equal(redact('original', scopeSecrets(secrets, other)), 'original');
+  });
+});
 
 describe('reading secrets', () => {
   test('the names of a namespace are its own files, the shared files and the variables', (t) => {
