@@ -63,7 +63,7 @@ randomizedTest('no alert has a token of its request, however the target repeats 
         const parts = [token, token.slice(0, 8 + cut), token.slice(-8 - cut), token.slice(0, 4 + cut)];
         const excerpt = ['x'.repeat(padding), ...parts.map((part) => outer(inner(part)))].join(' and ');
         const body = alertOf(embed(token), { ...kind, excerpt }, to);
-        assert.doesNotMatch(to.format === 'json' ? body.text : JSON.stringify(body), /[QJqz]/);
+        assert.doesNotMatch(JSON.stringify(body), /[QJqz]/);
       },
     ),
     { numRuns: 1_000 },
@@ -81,9 +81,23 @@ test('an alert hides the token of a callback that was replaced during the attemp
   assert.equal(quote({ url: `${ORIGIN}/?t=s3cret` }, 'bad s3cret', { url: ORIGIN }), 'bad *');
 });
 
-test('a JSON notification keeps its excerpt', () => {
-  const { response } = alertOf({ url: `${ORIGIN}/?t=s3cret` }, { excerpt: 's3cret' }, { url: CHAT.url });
-  assert.equal(response.excerpt, 's3cret');
+test('every field of a JSON notification is masked as its text is', () => {
+  const request = { url: `${ORIGIN}/?t=s3cret` };
+  const bodyOf = (response: object) => alertOf(request, { excerpt: 'bad s3cret', ...response }, { url: CHAT.url });
+  assert.deepEqual(bodyOf({}).response, { status: 400, excerpt: 'bad *' });
+  assert.deepEqual(bodyOf({ thrown: { errorType: 'No s3cret' } }).error, { type: 'No *', message: 'bad *' });
+  assert.equal(bodyOf({ status: 200, verdict: 'mismatch' }).reason, 'response_rejected: bad *');
+  const excerpt = 'Redirects to https://sso.example/login/4711\nGo to /login/4711?ticket=ST99';
+  assert.equal(bodyOf({ status: 302, excerpt }).response.excerpt, 'Redirects to sso.example/login/*');
+  assert.equal(bodyOf({ status: 401, excerpt }).response.excerpt, null);
+});
+
+test('a success notification is masked too', () => {
+  const given = new GroupScenario();
+  const callback = { ...draft().callback, url: `${ORIGIN}/?t=s3cret` };
+  const id = given.start({ callback, onSuccess: { url: CHAT.url } });
+  given.commit(given.decideEnd(id, { ...responseOutcome(200), excerpt: 'done for s3cret' }));
+  assert.deepEqual(given.bodies[0].response, { status: 200, excerpt: 'done for *' });
 });
 
 test('an alert hides a binary value, another case, and the literal part beside a secret', () => {
