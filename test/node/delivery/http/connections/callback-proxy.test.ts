@@ -91,6 +91,16 @@ test('the proxy gets HTTP callbacks with an absolute URL, and HTTPS callbacks th
   ]);
 });
 
+test('the login is redacted from an error page of the proxy (I11)', async (t) => {
+  const { port } = await listen(
+    t,
+    createServer(({ headers }, response) => response.writeHead(502).end(`Sent ${headers['proxy-authorization']}.`)),
+  );
+  const proxy = createCallbackProxy({ url: `http://127.0.0.1:${port}`, login: 'me:password', except: [] });
+  const outcome = await sendAndWait(createTestSender(t, { proxy }), createCallbackRequest('http://hook.example/'));
+  assert.equal(outcome.kind === 'response' && outcome.excerpt, `Sent Basic $\{secret:proxy-login}.`);
+});
+
 test('an https proxy carries HTTP and HTTPS callbacks, and both certificates are verified', async (t) => {
   const proxyTls = createSelfSigned('localhost');
   const targetTls = createSelfSigned('hook.example');
