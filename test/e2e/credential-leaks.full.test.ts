@@ -248,7 +248,8 @@ test('no credential appears in what a viewer can read, in logs, metrics, alerts 
   const testUrl = `${target.url}/hooks/${search.plant('task', 'URL of a test notification')}`;
   await send('POST', '/v1/notifications/test', { url: testUrl });
   const enqueued = { app: 'app', job: 'queued', url: definitions.find(({ key }) => key === 'json')?.callback.url };
-  await send('POST', '/v1/jobs', { jobs: [{ ...enqueued, options: { retry: { attempts: 1 } } }] });
+  for (const prefix of PREFIXES)
+    await send('POST', `${prefix}/jobs`, { jobs: [{ ...enqueued, options: { retry: { attempts: 1 } } }] });
 
   // A target and a worker report with the value that they got, after the node has read its replacement.
   const poll = (fields: object) =>
@@ -312,6 +313,7 @@ test('no credential appears in what a viewer can read, in logs, metrics, alerts 
         '/v1/tasks/bulk': [{ dry_run: true, tasks: changed }],
         '/v1/jobs/results': [{ jobs: tasks.map(({ id }) => ({ id, run: 1 })) }],
         '/v1/schedule/preview': changed,
+        '/v1/receivers/{name}/poll': [{ id: 'poll', take: 1 }],
         '/v1/calendars/{name}': [{ days: ['2040-01-02'] }],
       },
       markedUrls: target.requests.map(({ url }) => target.url + url).filter((url, at, all) => all.indexOf(url) === at),

@@ -45,7 +45,7 @@ function listPaths({ path }: ApiRoute, subjects: readonly Values[]): readonly st
 
 /** Returns the required parameters alone, and with each value of each parameter. */
 function listQueries(route: ApiRoute, { queries }: ViewerReads): readonly Values[] {
-  if (isStream(route)) return [{ after: '0' }];
+  if (isStream(route)) return [{ after: 'oldest' }];
   const { properties = {}, required = [] } = queryOf(route);
   const valuesOf = (name: string): readonly string[] =>
     queries[name] ?? properties[name]?.enum ?? properties[name]?.anyOf?.flatMap((one) => one.const ?? []) ?? [];
@@ -67,7 +67,7 @@ async function call(reads: ViewerReads, route: ApiRoute, token: string, path: st
     if (isStream(route) && text.includes(reads.endOfStream)) break;
   }
   assert.notEqual(response.status, 500, `${route.method} ${path}: ${text}`);
-  return { ok: response.ok, text, headers: JSON.stringify([...response.headers]) };
+  return { ok: response.ok, status: response.status, text, headers: JSON.stringify([...response.headers]) };
 }
 
 /** A filter that tells a credential from a wrong guess lets a viewer spell it out. */
@@ -86,7 +86,7 @@ async function guessMarkers(reads: ViewerReads, route: ApiRoute, search: LeakSea
       }
 }
 
-/** Returns the routes that never succeeded, and so were not searched, with the last response. */
+/** Returns the routes that neither succeeded nor were forbidden to every token, with the last response. */
 export async function readAsViewer(reads: ViewerReads, search: LeakSearch): Promise<readonly string[]> {
   const unsearched: string[] = [];
   for (const route of VIEWER_ROUTES) {
@@ -100,7 +100,8 @@ export async function readAsViewer(reads: ViewerReads, search: LeakSearch): Prom
             reads.tokens.map((token) => call(reads, route, token, path, query, body)),
           );
           for (const { text, headers } of responses) search.add(place, text + headers);
-          failure &&= responses.some(({ ok }) => ok) ? null : `refused with ${responses[0]?.text}`;
+          const isSearched = responses.some(({ ok }) => ok) || responses.every(({ status }) => status === 403);
+          failure &&= isSearched ? null : `refused with ${responses[0]?.text}`;
         }
     if (failure !== null) unsearched.push(`${place}: ${failure}`);
     await guessMarkers(reads, route, search);
