@@ -63,7 +63,15 @@ describe('three nodes, configured as in docs/callback-credentials.md', () => {
     mkdirSync(certificateFolder);
     firstSerial = gateway.issueCertificate(certificateFolder);
     const nats = cleanup.adopt(await startNatsServer(), async (own) => void (await own.kill('SIGKILL')));
-    const flags = ['--nats-url', nats.url, '--peers', NODE_IDS.join(), '--callback-credentials', file];
+    const flags = [
+      '--nats-url',
+      nats.url,
+      '--peers',
+      NODE_IDS.join(),
+      '--callback-credentials',
+      file,
+      '--insecure-open',
+    ];
     const environment = { NODE_EXTRA_CA_CERTS: gateway.caFile, XCRON_ELECTION_TIMEOUT: LONG_ELECTION_TIMEOUT };
     nodes = await Promise.all(
       NODE_IDS.map(async (id) => {

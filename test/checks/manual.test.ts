@@ -61,6 +61,8 @@ describe('the examples in the docs', () => {
       '--nats-events',
       '--secrets-dir',
       secrets,
+      // The pages share this node, and only some of them send a token.
+      '--insecure-open',
     ];
     node = await startNodeProcess(join(folder, 'node'), { flags });
     // Creates a failure, so that the commands that list failures have something to show.

@@ -23,7 +23,7 @@ test('notifications through the command line', async (t) => {
   });
   const base = `http://127.0.0.1:${target.port}`;
   const flags = ['--on-failure-url', `${base}/default/${REFERENCE}`, '--notification-format', 'discord'];
-  flags.push('--on-problem-url', 'off');
+  flags.push('--on-problem-url', 'off', '--insecure-open');
   const node = spawnCli(t, ['serve', '--http-port', '0', '--data-dir', 'd', ...flags], {
     directory: createTemporaryDirectory(t),
     environment: { XCRON_SECRET_HOOK: SECRET, XCRON_SECRET_SIGN: `whsec_${Buffer.alloc(32, 1).toString('base64')}` },

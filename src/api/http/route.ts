@@ -135,6 +135,8 @@ export interface ApiContext {
   readonly node: SchedulerNode;
   readonly clock: Clock;
   readonly rules: CallbackRules;
+  /** The node has neither a token nor `insecure_open` (`secret-checks.ts`). */
+  readonly refusesSecretReferences: boolean;
   /** The node and the rules without the namespace of the path. Absent if the caller's token has a scope. */
   readonly unscoped?: Pick<ApiContext, 'node' | 'rules'>;
   readonly defaults: TaskDefaults;

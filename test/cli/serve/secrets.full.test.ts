@@ -27,7 +27,9 @@ test('a secret appears only in the callback, never in logs, state, backups, resp
     response.end(JSON.stringify(request.headers));
   });
   const settings = ['--data-dir', 'data', '--secrets-dir', 'secrets'];
-  const node = spawnCli(t, ['serve', '--http-port', '0', '--log-level', 'debug', ...settings], { directory });
+  const node = spawnCli(t, ['serve', '--http-port', '0', '--log-level', 'debug', '--insecure-open', ...settings], {
+    directory,
+  });
   const [, url = ''] = await node.waitForOutput('out', /listens on (http:\S+)/);
   await node.waitForOutput('err', /"msg":"ready"/);
   const outputs: string[] = [];

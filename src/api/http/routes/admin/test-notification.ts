@@ -13,6 +13,7 @@ import { referToSetting } from '../../../../tasks/notifications/url-setting.ts';
 import type { Task } from '../../../../tasks/task.ts';
 import { closedObject } from '../../../admin/schema-builders.ts';
 import { parseJsonBody } from '../../requests/json-body.ts';
+import { checkRequestSecrets } from '../../requests/secret-checks.ts';
 import { draftTask, TASK_FIELD_DEFAULTS } from '../../requests/task-draft.ts';
 import { findTask } from '../../requests/task-lookup.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
@@ -101,6 +102,9 @@ export const testNotificationRoute = defineRoute({
     const { node, rules } = owner;
     const recipient = selectRecipient(input, task, context);
     if (!recipient.ok) return recipient.error;
+    const secretError =
+      input.url === undefined ? null : checkRequestSecrets('/url', recipient.value, undefined, context);
+    if (secretError !== null) return secretError;
     const to = { ...recipient.value, ...(input.format && { format: input.format }) };
     const successIf = successRuleOf(to);
     const {

@@ -21,6 +21,7 @@ import { isInherited } from '../../../../tasks/upstream/upstream.ts';
 import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { BULK_WRITE_BATCH_SIZE, CACHED_JOB_SETTINGS_MAX } from '../../limits.ts';
 import { createJobParser, type DraftCache, type JobRequest, toJobError } from '../../requests/job-request.ts';
+import { checkTaskSecrets, checkUpsertedSecrets } from '../../requests/secret-checks.ts';
 import { parseTraceHeaders, TRACEPARENT_HEADER, TRACESTATE_HEADER } from '../../requests/shared-parameters.ts';
 import { type ApiError, apiError, outcomeUnknownError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
@@ -108,6 +109,12 @@ export const enqueueJobsRoute = defineRoute({
       const job = parseJob({ value, text: texts[at] ?? '' });
       return job.ok ? ok({ ...job.value, command: bindToRequest(job.value.command, context.requestContext, at) }) : job;
     });
+    for (const [at, job] of jobs.entries()) {
+      // Nearly every job passes without an await.
+      if (!job.ok || checkTaskSecrets(job.value.command.draft, undefined, context) === null) continue;
+      const error = await checkUpsertedSecrets(job.value.command.draft, context);
+      if (error !== null) jobs[at] = refused(toJobError(error, job.value.item));
+    }
     const results = await Promise.all(submitJobs(jobs, context));
     // Clients can then retry a single job like any other request.
     const only = results.length === 1 ? results[0] : undefined;
