@@ -5,11 +5,11 @@ import { parseDuration } from '../lib/text/duration.ts';
 import { tryParseJson } from '../lib/text/try-parse-json.ts';
 import { escapeControlCharacters } from '../lib/text/untrusted-text.ts';
 import type { NodeFlags } from '../server/config/configuration.ts';
+import { generateToken } from '../server/config/node-token.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from './action.ts';
 import { CERTIFICATE_ERROR_CODE, causeOf, readBodyWithLimit } from './client/api-client.ts';
 import type { ReceivedFrom } from './client/received.ts';
 import { printUsageError } from './client/server-options.ts';
-import { generateToken } from './serve/node-token.ts';
 import { locateOwnNode, type OwnNode } from './serve/own-node.ts';
 import { loadConfigurationOrReport } from './serve/print-problems.ts';
 

@@ -17,7 +17,7 @@ export async function findRuntimeProblem({ receivers = {} }: NodeOptions): Promi
   if (process.versions.bun !== undefined)
     return 'an embedded xcron node cannot run on Bun, whose replacement for undici cannot send callbacks: use Node.js, or connect to `xcron serve`';
   if (process.versions.deno !== undefined && Object.keys(receivers).length > 0)
-    return 'the option receivers does not work on Deno: start a worker with receive({ url: node.url, name }, handler)';
+    return 'the option receivers does not work on Deno: start a worker with receive({ url: node.url, token: node.token, name }, handler)';
   if (isBundled())
     return "an embedded xcron node cannot be bundled, because it loads a native module and a worker thread: mark 'xcron' as external (esbuild: --external:xcron, Next.js: serverExternalPackages)";
   if (!(await doTimersFire()))

@@ -13,7 +13,10 @@ export interface NodeOptions {
   readonly port?: number | undefined;
   /** The address to listen on. Defaults to 127.0.0.1; any non-loopback address requires a token. */
   readonly host?: string;
-  /** The token that clients of the HTTP API must send. `client` sends it automatically. */
+  /**
+   * The token that clients of the HTTP API must send. `client` sends it automatically. By default, the node keeps one in
+   * `dataDir`, except with `clock`, `dataDir: null` or the setting `insecure_open`, and in a cluster.
+   */
   readonly token?: string | undefined;
   /** The namespace that `client` uses. `XCRON_NAMESPACE` does not apply. */
   readonly namespace?: string | undefined;
@@ -55,6 +58,8 @@ export interface LogEntry {
 export interface EmbeddedNode {
   /** The URL of the HTTP API and the dashboard. */
   readonly url: string;
+  /** The token for `url`, or undefined if the node requires none. */
+  readonly token: string | undefined;
   /** A client for this node, the same as one from `xcron/client`. */
   readonly client: Xcron;
   /**

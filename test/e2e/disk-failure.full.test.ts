@@ -60,7 +60,7 @@ for (const { file, error } of [
       assert.equal(await node.kill('SIGTERM'), 74);
     }
 
-    const restarted = await startNode({ dataDir: directory });
+    const restarted = await startNode({ dataDir: directory, settings: { insecure_open: true } });
     try {
       for (const taskId of acknowledged)
         assert.equal((await fetch(`${restarted.url}/v1/tasks/${taskId}`)).status, 200, taskId);

@@ -10,7 +10,7 @@ const [, , dataDir = '', mode, alertUrl = ''] = process.argv;
 if (mode === 'inside') {
   const log = (entry: object) => console.log(JSON.stringify(entry));
   const node = await runEmbeddedNode(
-    { dataDir, log, settings: { log_level: 'info', on_failure_url: alertUrl } },
+    { dataDir, log, settings: { log_level: 'info', on_failure_url: alertUrl, insecure_open: true } },
     POLL_INTERVAL_MS,
   );
   console.log(`listens on ${node.url}`);

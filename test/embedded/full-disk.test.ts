@@ -15,6 +15,7 @@ async function fillDisk(t: TestContext, errorCode: string) {
   const failures: Error[] = [];
   const options = {
     dataDir: createTemporaryDirectory(t),
+    settings: { insecure_open: true },
     log: (entry: LogEntry) => entries.push(entry),
     onFailed: (error: Error) => failures.push(error),
   };

@@ -18,15 +18,17 @@ export const SECRET_NAME = 'test';
  * Starts a node in the test process. This costs a third as much as a separate process, because nothing is loaded and
  * compiled again. Both signals cause a graceful shutdown, so a test that needs an abrupt exit must use a process.
  *
- * `settings` use their names from xcron.toml. Like `startNode`, this function does not wait until a cluster member is
- * ready.
+ * The node requires no token. `settings` use their names from xcron.toml. Like `startNode`, this function does not wait
+ * until a cluster member is ready.
  */
 export async function serveInProcess(
   dataDir: string,
   settings: Readonly<Record<string, string | number | boolean | readonly string[] | null>>,
 ): Promise<TestNode> {
   const given = Object.fromEntries(
-    Object.entries({ election_timeout: LONG_ELECTION_TIMEOUT, ...settings }).filter(([, value]) => value !== null),
+    Object.entries({ election_timeout: LONG_ELECTION_TIMEOUT, insecure_open: true, ...settings }).filter(
+      ([, value]) => value !== null,
+    ),
   ) as NodeOptions['settings'];
   let output = '';
   const node = await startNode({

@@ -1,15 +1,15 @@
 import { join } from 'node:path';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { readStoredToken, TOKEN_FILE_NAME } from '../../server/config/node-token.ts';
 import { findOwnNodeUrl } from '../../server/config/own-node-url.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
-import { readStoredToken, TOKEN_FILE_NAME } from './node-token.ts';
 import { trustOwnIssuer } from './own-issuer.ts';
 
 /** How a command reaches the node on its own machine. */
 export interface OwnNode {
   /** Includes the base path. */
   readonly url: string;
-  /** Reads the token anew on each call, because the node of `xcron cron` stores one only when it starts. */
+  /** Reads the token anew on each call, because an embedded node stores one only when it starts. */
   readToken(): string | null;
 }
 

@@ -2,6 +2,8 @@ import { existsSync } from 'node:fs';
 import { writeFileDurably } from '../../store/durable-file.ts';
 import { groupPaths, identityPaths, legacyLogPath, migratedTasksPath } from '../../store/store-layout.ts';
 
+export { makeDirectoryDurably } from '../../store/durable-file.ts';
+
 /** Whether a node has ever been started in this directory. Imports no heavy modules. */
 export const hasNodeData = (directory: string): boolean =>
   [...identityPaths(directory), groupPaths(directory).log].some((file) => existsSync(file));

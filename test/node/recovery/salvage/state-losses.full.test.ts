@@ -120,7 +120,8 @@ describe('store rescue after one bit has flipped in a backup', () => {
     assert.equal((await runCliInProcess(['store', 'restore', file, '--data-dir', dataDir])).code, 0);
     const node = await startNode({ dataDir });
     t.after(node.stop);
-    const xcron = (...args: string[]) => runCliInProcess([...args, '--namespace', 'mail', '--server', node.url]);
+    const xcron = (...args: string[]) =>
+      runCliInProcess([...args, '--namespace', 'mail', '--server', node.url], { XCRON_API_TOKEN: node.token ?? '' });
     const taskId = readTasks(file).find(({ state }) => state === 'paused')?.taskId ?? assert.fail();
     assert.match((await xcron('task', 'resume', taskId)).err, /xcron calendar set office FILE --namespace mail/);
     writeFileSync(join(directory, 'mail.txt'), '2032-12-24\n');

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { chmodSync, lstatSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { readOrCreateToken } from '../../../src/cli/serve/node-token.ts';
-import { createTemporaryDirectory } from '../cli-harness.ts';
+import { readOrCreateToken } from '../../../src/server/config/node-token.ts';
+import { createTemporaryDirectory } from '../../cli/cli-harness.ts';
 
 function readToken(path: string): string {
   const token = readOrCreateToken(path);
