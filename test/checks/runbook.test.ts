@@ -64,6 +64,11 @@ const command = (commands: string): void => {
 };
 const store = () => groupPaths(machine.path('/var/lib/xcron'));
 
+function readInstalledToken(): string {
+  const settings = readFileSync(machine.path('/etc/xcron/xcron.env'), 'utf8');
+  return /^XCRON_API_TOKEN=(.+)$/m.exec(settings)?.[1] ?? assert.fail('the installation has made no token');
+}
+
 async function removeState(): Promise<void> {
   command('systemctl stop xcron');
   rmSync(store().state);
@@ -79,7 +84,8 @@ async function removeIdentity(): Promise<void> {
  * this process has had no chance to detect.
  */
 async function getJson(path: string): Promise<unknown> {
-  const response = await fetch(`${machine.url}${path}`, { headers: { connection: 'close' } });
+  const headers = { connection: 'close', authorization: `Bearer ${readInstalledToken()}` };
+  const response = await fetch(`${machine.url}${path}`, { headers });
   return response.json();
 }
 
@@ -103,6 +109,7 @@ async function assertHealthy(): Promise<void> {
 
 describe('the runbook on a single node', () => {
   let nats: NatsServer;
+  const profile = /^export .*\n/m.exec(section('Install').blocks.at(-1)?.commands ?? '')?.[0] ?? '';
   before(async () => {
     nats = await startNatsServer();
     const port = await reservePort();
@@ -124,7 +131,8 @@ describe('the runbook on a single node', () => {
   const others = new Map<string, NodeProcess>();
   const join = async (nodeId: string): Promise<void> => {
     const flags = ['--node-id', nodeId, '--nats-url', nats.url, '--join'];
-    others.set(nodeId, await startNodeProcess(machine.path(`/others/${nodeId}`), { flags }));
+    const environment = { XCRON_API_TOKEN: readInstalledToken() };
+    others.set(nodeId, await startNodeProcess(machine.path(`/others/${nodeId}`), { flags, environment }));
   };
   const killNode = async (nodeId: string): Promise<void> => {
     await others.get(nodeId)?.kill('SIGKILL');
@@ -184,14 +192,14 @@ describe('the runbook on a single node', () => {
   for (const [title, arrange, verify = noop] of situations) {
     test(title, async () => {
       await arrange();
-      runSection(title);
+      runSection(title, title === 'Install' ? '' : profile);
       await verify();
       await assertHealthy();
     });
   }
 
   test('the runbook’s introduction works', () => {
-    assert.match(runSection(''), /"msg":"ready"/);
+    assert.match(runSection('', profile), /"msg":"ready"/);
   });
 });
 

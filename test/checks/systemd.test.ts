@@ -179,7 +179,7 @@ describe('the units under systemd', { skip: imageSkipReason() }, () => {
   describe('xcron.service', () => {
     test('starts as the manual installs it', async () => {
       await machine.run(manual('xcron.env.example').replace('xcron wait', 'xcron wait --timeout 10m'));
-      await machine.run(manual('xcron task create').split('\n')[0] ?? '');
+      await machine.run(manual('xcron task create').split('\n').slice(0, 2).join('\n'));
     });
 
     for (const directory of ['/var/backups/xcron', '/srv/xcron-backups'])
