@@ -24,7 +24,7 @@ const CHARACTER_HINTS: readonly (readonly [kind: RegExp, what: string, remedy: s
   [/[\t\n\r]/, 'a tab or a line break', 'remove it'],
   [/\p{Zs}/u, 'which looks like a space', 'remove it'],
   [new RegExp(`[${QUOTATION_MARKS}]`, 'v'), 'a typographic quotation mark', 'remove it'],
-  [/\u2026/, 'an ellipsis that replaces part of the URL', 'copy the whole URL'],
+  [/\u2026/, 'an ellipsis that replaces part of the URL', 'copy the whole URL, which a viewer reads masked'],
   [/./su, 'an invisible character', 'remove it'],
 ];
 

@@ -53,7 +53,7 @@ test('an invisible or typographic character inside a URL is rejected and named i
     ['\u{e0061}', /U\+E0061, an invisible character/],
     ['”', /U\+201D, a typographic quotation mark/],
     ['«', /U\+00AB, a typographic quotation mark/],
-    ['…', /U\+2026, an ellipsis .*: copy the whole URL/],
+    ['…', /U\+2026, an ellipsis .*: copy the whole URL, which a viewer reads masked/],
   ];
   for (const [character, named] of within) {
     for (const url of [
