@@ -10,6 +10,7 @@ import { connect, nkeys } from 'nats';
 import { startNatsServer } from '../../ops/tools/nats-server.ts';
 import { ADMIN_OPERATIONS } from '../../src/api/admin/operations.ts';
 import { anyNodeSubject, eventSubject } from '../../src/api/admin/subjects.ts';
+import { ROUTE_DOWN_FAILURES } from '../../src/node/scheduler/limits.ts';
 import { isSecretSetting, SETTING_NAMES, toCliFlag } from '../../src/server/config/settings.ts';
 import { formatSecretReference } from '../../src/tasks/callbacks/redact-secrets.ts';
 import { NOTIFICATION_FORMATS } from '../../src/tasks/notifications/format-names.ts';
@@ -58,6 +59,7 @@ async function startTarget(t: TestContext, search: LeakSearch) {
     if (kind === 'token') return { status: 200, body: token };
     if (kind === 'report') return { status: 202 };
     const body = JSON.stringify({ error: echo(request) });
+    if (kind === 'down') return { status: 503, body };
     if (kind === 'redirect') return { status: 302, headers: { location: `/login?next=${request.url}` }, body };
     return { status: kind === 'ok' ? 200 : 400, body };
   });
@@ -247,6 +249,14 @@ test('no credential appears in what a viewer can read, in logs, metrics, alerts 
   }
   const testUrl = `${target.url}/hooks/${search.plant('task', 'URL of a test notification')}`;
   await send('POST', '/v1/notifications/test', { url: testUrl });
+  // A route that is down is listed by name, and only its ids would be replaced there.
+  const topic = search.track('task', 'a topic of plain words', 'plain-words-topic');
+  for (let count = 0; count < ROUTE_DOWN_FAILURES; count += 1)
+    await send('POST', '/v1/notifications/test', { url: `${target.url}/down/${topic}` });
+  await waitFor(async () => {
+    const { items } = await send<{ items: { state: string; reason: string }[] }>('GET', '/v1/targets');
+    return items.some(({ state, reason }) => state === 'down' && reason === '503');
+  }, node.output);
   const enqueued = { app: 'app', job: 'queued', url: definitions.find(({ key }) => key === 'json')?.callback.url };
   for (const prefix of PREFIXES)
     await send('POST', `${prefix}/jobs`, { jobs: [{ ...enqueued, options: { retry: { attempts: 1 } } }] });

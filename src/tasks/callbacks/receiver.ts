@@ -1,3 +1,4 @@
+import { NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import { MAIL_SCHEME, MAIL_TARGET } from './mail-url.ts';
 
 /**
@@ -47,13 +48,18 @@ export function parseWorkerTarget(target: string | null | undefined) {
 /** A task's definition, or a task from the API, where a missing namespace is null. */
 export interface CallbackOwner {
   readonly namespace?: string | null | undefined;
+  readonly tags?: readonly string[] | undefined;
   readonly callback: { readonly url: string };
 }
 
-/** Returns the URL that a run of the task calls. A receiver URL is qualified with the task's namespace. */
-export function resolveCallbackUrl({ namespace, callback: { url } }: CallbackOwner): string {
+/**
+ * Returns the URL by which a task is routed, named and filtered. A receiver URL is qualified with the task's namespace.
+ * The whole path of a notification is `*`, because a plain word can be its credential, like a topic of ntfy.
+ */
+export function resolveCallbackUrl({ namespace, tags, callback: { url } }: CallbackOwner): string {
   if (url.startsWith(MAIL_SCHEME)) return `${MAIL_TARGET}/`;
-  return namespace == null || !isReceiverUrl(url)
+  if (!isReceiverUrl(url)) return tags?.includes(NOTIFICATION_TAG) ? `${URL.parse(url)?.origin}/*` : url;
+  return namespace == null
     ? url
     : url.replace(NAME, (_, name: string) => formatReceiverUrl(qualifyReceiverName(namespace, name)));
 }

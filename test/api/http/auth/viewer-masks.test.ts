@@ -74,6 +74,23 @@ test('no read shows a viewer the credentials of a task, whatever the scope of it
   assert.equal((await node.call(editor, 'GET', `${node.path}/executions/1`)).attempts[0].excerpt, 'formerheader');
 });
 
+test('the target filter finds a notification by its origin, and confirms no part of its path', async (t) => {
+  const node = await startWithTask(t);
+  const viewer = await node.createToken('viewer', { role: 'viewer' });
+  for (const list of ['/v1/tasks', '/v1/executions', '/v1/dead-letters']) {
+    const finds = async (path: string) =>
+      (await node.send(viewer, { method: 'GET', path: `${list}?target=${node.target}${path}` })).text.includes(
+        'failure of sync',
+      );
+    assert.deepEqual(
+      [await finds(''), await finds('/*'), await finds('/fail'), await finds('/fail/chattopic')],
+      [true, true, false, false],
+      list,
+    );
+  }
+  assert.ok(node.received.some(({ url }) => url === '/fail/chattopic'));
+});
+
 test('an excerpt is withheld from a viewer once its request is no longer retained', async (t) => {
   const node = await startWithTask(t);
   const viewer = await node.createToken('viewer', { role: 'viewer' });
