@@ -1,5 +1,6 @@
+import type { HealthCheckChange } from '../tasks/cluster/operation.ts';
 import type { JobProgress } from '../tasks/execution.ts';
-import { maskDefinition } from '../tasks/notifications/masked-definition.ts';
+import { maskDefinition, maskHealthCheck } from '../tasks/notifications/masked-definition.ts';
 import { MASK } from '../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../tasks/notifications/notification-tag.ts';
 import type { TaskDefinition } from '../tasks/task.ts';
@@ -52,6 +53,7 @@ function redactingReviver(key: string, value: unknown): unknown {
   if (HIDDEN_MEMBERS.includes(key)) return value && MASK;
   if (typeof value !== 'object' || value === null) return value;
   if (key === 'word') return { ...value, message: (value as JobProgress).message && MASK };
+  if (key === 'healthCheck') return maskHealthCheck(value as HealthCheckChange);
   if (key === 'definition' && 'callback' in value) {
     // An entry omits empty tags.
     const { tags } = value as Partial<TaskDefinition>;

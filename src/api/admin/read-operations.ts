@@ -6,7 +6,7 @@ import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../../node/observabi
 import { type Member, SENDER_NODE } from '../../raft/types.ts';
 import { splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
-import type { OperationRecord } from '../../tasks/cluster/operation.ts';
+import { type OperationRecord, redactForAudit } from '../../tasks/cluster/operation.ts';
 import { toProblemJson } from '../../tasks/cluster/problems.ts';
 import { toQuotaJson } from '../../tasks/cluster/quotas.ts';
 import { toExtendedRetentionJson, toRetentionJson } from '../../tasks/retention/retention-policy.ts';
@@ -249,7 +249,7 @@ function toAuditRecordJson({
   operation,
   ended,
 }: OperationRecord): ResultOf<typeof auditRecordSchema> {
-  const { type, ...rest } = operation;
+  const { type, ...rest } = redactForAudit(operation);
   const details = Object.entries(rest).map(([name, value]) => [toSnakeCase(name), value] as const);
   return {
     at: new Date(atMs).toISOString(),

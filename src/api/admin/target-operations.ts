@@ -8,6 +8,7 @@ import type {
   WorkerBacklog,
 } from '../../node/rpc/target-status.ts';
 import { WINDOWS_LISTED_MAX } from '../../node/service/target-queries.ts';
+import { maskHealthCheck } from '../../tasks/notifications/masked-definition.ts';
 import {
   JOB_HOLD_REASONS,
   type JobHoldReason,
@@ -208,7 +209,7 @@ export const listTargetsOperation = defineOperation({
     // earlier. If only the barrier fails, a possibly stale list is more useful than an error.
     const [read] = await Promise.all([node.view('targets'), node.read('barrier')]);
     if (!read.ok) return adminUnavailable(read);
-    const checks = Object.entries(node.view('healthChecks')).map(([prefix, url]) => ({ prefix, url }));
+    const checks = Object.entries(node.view('healthChecks')).map(([prefix, url]) => maskHealthCheck({ prefix, url }));
     return adminSuccess({ ...toTargetListJson(read.value), health_checks: checks.length === 0 ? undefined : checks });
   },
 });

@@ -3,6 +3,7 @@ import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts
 import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
+import { hasMask } from '../../tasks/notifications/masked-definition.ts';
 import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { ReceivedFrom } from '../client/received.ts';
@@ -30,6 +31,12 @@ export async function exportInstallation(options: ExportOptions, context: Comman
     expectedField: 'limits',
   });
   if (!settings.ok) return printFailure(terminal, settings);
+  const masked = settings.json.health_checks?.find(({ health_check: url = '' }) => hasMask(url));
+  if (masked !== undefined) {
+    const cause = escapeControlCharacters(`the health check of ${masked.url ?? ''} is masked for your token`);
+    terminal.err(`xcron: ${cause}: export with the role editor`);
+    return EXIT_CODES.refused;
+  }
   const warnings: string[] = [];
   if (settings.json.scheduling_paused)
     warnings.push('all scheduling is paused, and the file does not record that: its tasks run when it is applied');

@@ -143,7 +143,7 @@ export async function detectRenamedTasks(
   const findCandidates = ({ task }: TaskApplyResult): RemoteTask[] => {
     const wanted: ReceivedTask = JSON.parse(task.json);
     // A viewer has read the URL masked.
-    const maskedUrl = maskUrlCredentials(wanted.callback?.url ?? '', false);
+    const maskedUrl = maskUrlCredentials(wanted.callback?.url ?? '');
     return byRequest.get(summarizeRequest(wanted)) ?? byRequest.get(summarizeRequest(wanted, maskedUrl)) ?? [];
   };
   for (const to of created.filter((one) => findCandidates(one).length > 0).slice(0, NEW_TASKS_COMPARED_MAX)) {

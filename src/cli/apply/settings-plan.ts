@@ -3,6 +3,7 @@ import { isRecord } from '../../lib/base/is-record.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { qualifyCalendarName } from '../../schedule/calendars/calendars.ts';
 import { CALENDAR_NAME_PATTERN } from '../../tasks/fields/field-codecs.ts';
+import { hasMask, maskUrlCredentials } from '../../tasks/notifications/masked-definition.ts';
 import type { ApiClient, ApiFailure, ApiRequest } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import type { FieldDiff } from './diff.ts';
@@ -90,13 +91,17 @@ function planOperation(
   const { label, operation, route, idField, valueFields } = section;
   const parsed = parseSectionEntry(section, entry);
   if (!parsed.ok) return parsed.error;
-  const wanted = parsed.value;
-  const id = idField === null ? '' : String(wanted[idField]);
+  const id = idField === null ? '' : String(parsed.value[idField]);
   const storedEntries: readonly JsonObject[] =
     name === 'retention'
       ? [{ ...installation.retention, ...installation.extended_retention }]
       : (installation[name] ?? []);
   const stored = storedEntries.find((one) => idField === null || one[idField] === id);
+  // Only a viewer reads a mask, and a viewer cannot write.
+  const isMasked = hasMask(String(stored?.health_check));
+  const wanted: JsonObject = isMasked
+    ? { health_check: maskUrlCredentials(String(parsed.value.health_check)) }
+    : parsed.value;
   const fields = valueFields
     // The size limit belongs to the disks of a cluster, so a file without one leaves it unchanged.
     .filter((field) => field !== 'size' || wanted.size !== undefined)
@@ -116,6 +121,7 @@ function planOperation(
     title: escapeControlCharacters(`${label} ${id}`.trim()),
     result: fields.length === 0 ? 'unchanged' : difference,
     fields,
+    warnings: isMasked ? ['a value of its query is masked for your token, and was not compared'] : undefined,
     namespace: null,
     request: { route, method: 'POST', path: `/v1/cluster/${operation}`, body },
     followsTasks,

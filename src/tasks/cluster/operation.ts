@@ -1,6 +1,7 @@
 import type { Calendars } from '../../schedule/types.ts';
 import type { StoredToken, TokenGrant } from '../access/grant.ts';
 import type { CommandId } from '../decide/command.ts';
+import { maskHealthCheck } from '../notifications/masked-definition.ts';
 import type { RetentionChanges, RetentionSettings } from '../retention/retention-policy.ts';
 import type { JobPausePeriod } from './job-pauses.ts';
 import type { QuotaChanges, Quotas } from './quotas.ts';
@@ -171,12 +172,14 @@ export const isNodeLocalOperation = (
   operation.type === 'set-trace';
 
 /**
- * Removes a calendar's days and a token's hash and cursor key for the audit log. The events that apply the operation
- * still contain them.
+ * Removes a calendar's days, a health check's credentials and a token's hash and cursor key for the audit log. The
+ * events that apply the operation still contain them. Readers apply it too, because stored records can have more.
  */
 export function redactForAudit(operation: ClusterOperation): ClusterOperation {
   if (operation.type === 'set-calendar' || operation.type === 'remove-calendar')
     return { type: operation.type, name: operation.name };
+  if (operation.type === 'set-target' && operation.healthCheck !== undefined)
+    return { ...operation, healthCheck: maskHealthCheck(operation.healthCheck) };
   if (operation.type !== 'create-token') return operation;
   const { hash: _, cursorKey: __, ...rest } = operation;
   return rest;

@@ -48,7 +48,7 @@ function maskParameter(parameter: string): string {
 }
 
 /** In the path of a notification, a plain word can be the credential, unless a secret reference takes that role. */
-export function maskUrlCredentials(url: string, isNotification: boolean): string {
+export function maskUrlCredentials(url: string, isNotification = false): string {
   const [, scheme, login, host, path = '', query = ''] = URL_PARTS.exec(url) ?? [];
   if (scheme === undefined) return url;
   const origin = `${scheme}${login === undefined ? '' : `${MASK}@`}${host}`;
@@ -57,6 +57,11 @@ export function maskUrlCredentials(url: string, isNotification: boolean): string
   const parameters = query.slice(1).split('&').map(maskParameter).join('&');
   return `${origin}${hidesPath ? maskValue('', path) : path}${query.slice(0, 1)}${parameters}`;
 }
+
+export const maskHealthCheck = <T extends { readonly url: string | null }>(check: T): T => ({
+  ...check,
+  url: check.url && maskUrlCredentials(check.url),
+});
 
 export function maskCallbackUrl(definition: DefinitionSummary, level: MaskLevel): string {
   const { callback, tags } = definition;

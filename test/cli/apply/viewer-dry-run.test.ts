@@ -108,3 +108,30 @@ test("a viewer's dry run compares the real values without showing them, and its 
   await node.call(ROOT_TOKEN, 'PUT', '/v1/tasks/key:a', { schedule: '@daily', callback, on_failure });
   assert.equal(await run(viewer, 'export'), await run(ROOT_TOKEN, 'export'));
 });
+
+test("a health check is sent with its key, which a viewer's dry run and export do not get", async (t) => {
+  const node = await startTenantNode(t);
+  const viewer = await node.createToken('viewer', { role: 'viewer' });
+  const file = join(createTemporaryDirectory(t), 'tasks.json');
+  const run = async (token: string, ...words: string[]) =>
+    JSON.stringify(await runCliInProcess([...words, '--server', node.url], { XCRON_API_TOKEN: token }));
+  const apply = (token: string, check: string, ...flags: string[]) => {
+    writeFileSync(file, JSON.stringify({ health_checks: [{ url: node.target, health_check: check }] }));
+    return run(token, 'apply', file, ...flags);
+  };
+  await apply(ROOT_TOKEN, '/up?deep=1&key=hush');
+  await node.clock.advance('11s');
+  assert.ok(node.received.some(({ url }) => url === '/up?deep=1&key=hush'));
+
+  const same = await apply(viewer, '/up?deep=1&key=hush', '--dry-run');
+  assert.match(same, /1 unchanged/);
+  assert.match(same, /masked for your token, and was not compared/);
+  const moved = await apply(viewer, '/ready?key=hush', '--dry-run');
+  assert.match(moved, /\/ready\?key=…/);
+  assert.doesNotMatch(same + moved, /hush/);
+  assert.match(await run(viewer, 'export', '--all'), /"code":1,"out":"".*is masked for your token/);
+
+  assert.doesNotMatch(await apply(ROOT_TOKEN, '/up?deep=1&key=hush'), /masked|1 changed/);
+  assert.match(await apply(ROOT_TOKEN, '/up?deep=1&key=other'), /1 changed/);
+  assert.match(await run(await node.createToken('editor', {}), 'export', '--all'), /deep=1&key=other/);
+});

@@ -12,6 +12,7 @@ import {
   listRequestValues,
   type MaskLevel,
   maskDefinition,
+  maskUrlCredentials,
 } from '../../../tasks/notifications/masked-definition.ts';
 import { MASK, mayBeNodeAlert } from '../../../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
@@ -46,10 +47,13 @@ export function createMaskedNode(node: SchedulerNode, level: MaskLevel): Schedul
     const outcome = await reader.read(name, narrowed || params, options);
     return outcome.ok ? ok(await mask(outcome.value)) : outcome;
   };
-  // No other view returns tasks or runs.
+  // No other view returns tasks, runs or URLs.
   const view: OpaqueReader['view'] = (name, params, scope) => {
     const result = reader.view(name, params, scope);
-    return name === 'withProgress' && level === 'credentials' ? Promise.resolve(result).then(mask) : result;
+    if (name === 'withProgress') return Promise.resolve(result).then(mask);
+    if (name !== 'healthChecks') return result;
+    const checks = Object.entries(result as Record<string, string>);
+    return Object.fromEntries(checks.map(([prefix, url]) => [prefix, maskUrlCredentials(url)]));
   };
   const submit: SchedulerNode['submit'] = async (command, context) => {
     const outcome = await node.submit(command, context);
@@ -58,7 +62,7 @@ export function createMaskedNode(node: SchedulerNode, level: MaskLevel): Schedul
   return new Proxy(node, {
     get(target, name: keyof SchedulerNode) {
       if (name === 'read') return read;
-      if (name === 'view') return view;
+      if (name === 'view' && level === 'credentials') return view;
       if (name === 'submit') return submit;
       const member = target[name];
       return typeof member === 'function' ? member.bind(target) : member;

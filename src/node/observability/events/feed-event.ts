@@ -8,6 +8,7 @@ import { type ClusterOperation, redactForAudit } from '../../../tasks/cluster/op
 import type { AttemptMeasurement, ExecutionFailed, TaskEvent } from '../../../tasks/evolve/event.ts';
 import type { EntryContent } from '../../../tasks/log/entry.ts';
 import { decodeEntry } from '../../../tasks/log/entry-codec.ts';
+import { maskHealthCheck } from '../../../tasks/notifications/masked-definition.ts';
 import type { TaskDefinition, TaskId } from '../../../tasks/task.ts';
 
 /** A decoded log entry, together with the outcome of its decisions. */
@@ -229,7 +230,11 @@ function detailsOf(event: PublishedEvent): EventDetails {
       return { name: event.name };
     case 'TargetSet': {
       const { target, concurrency, healthCheck } = event;
-      return { target, concurrency, ...(healthCheck === undefined ? {} : { health_check: healthCheck }) };
+      return {
+        target,
+        concurrency,
+        ...(healthCheck === undefined ? {} : { health_check: maskHealthCheck(healthCheck) }),
+      };
     }
     case 'TargetsChanged':
       return {
@@ -289,7 +294,7 @@ const resultDetails = (event: AttemptMeasurement | ExecutionFailed): EventDetail
  * Returns the event details of an admin operation. The request id is omitted, because it matters only to the caller.
  */
 function operationDetails(operation: ClusterOperation): EventDetails {
-  const { type, ...rest } = operation.type === 'create-token' ? redactForAudit(operation) : operation;
+  const { type, ...rest } = redactForAudit(operation);
   const details = Object.entries(rest).map(([name, value]) => [toSnakeCase(name), value] as const);
   return { operation: type, details: Object.fromEntries(details) };
 }
