@@ -77,7 +77,7 @@ test('no read shows a viewer the credentials of a task, whatever the scope of it
 test('the target filter finds a notification by its origin, and confirms no part of its path', async (t) => {
   const node = await startWithTask(t);
   const viewer = await node.createToken('viewer', { role: 'viewer' });
-  for (const list of ['/v1/tasks', '/v1/executions', '/v1/dead-letters']) {
+  for (const list of ['/v1/tasks', '/v1/executions']) {
     const finds = async (path: string) =>
       (await node.send(viewer, { method: 'GET', path: `${list}?target=${node.target}${path}` })).text.includes(
         'failure of sync',

@@ -68,7 +68,8 @@ export function matchesFailureFilter(
     (task_id === undefined || taskId === task_id) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     matchesNameFilter(definition, { app, job, name, wholeName }) &&
-    (target === undefined || resolveCallbackUrl(definition).startsWith(target)) &&
+    // The URL is already masked for the caller, so the path of a notification counts too.
+    (target === undefined || resolveCallbackUrl({ ...definition, tags: [] }).startsWith(target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || destinationOf(definition).target === origin)
   );
