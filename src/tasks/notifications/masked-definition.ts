@@ -10,7 +10,7 @@ import { CREDENTIAL_NAME, PUBLIC_HEADER } from './possible-credentials.ts';
 export type MaskLevel = 'alerts' | 'credentials';
 
 /** A secret reference or a variable. Neither is a credential itself. */
-const REFERENCE = /(\$\{(?:secret:[\w.-]+|(?:run|task)\.[^{}]{1,80})\})/;
+const REFERENCE = /(\$\{(?:secret:[\w.-]+|(?:run|task)\.[^{}]{1,80})\})/g;
 /** The text that can precede a reference without being part of a credential, such as `Bearer ` or `; session=`. */
 const LABEL = /^\W*(?:[a-z_-]{1,20}[ =]"?){0,2}$/i;
 const MASK_AFTER_DELIMITER = new RegExp(String.raw`(?:^|[:/\\?#&=}])${MASK}`);
@@ -31,15 +31,7 @@ function maskLiterals(text: string): string {
 }
 
 const maskValue = (name: string, value: string): string =>
-  CREDENTIAL_NAME.test(name) ||
-  looksLikeToken(
-    value
-      .split(REFERENCE)
-      .filter((_, at) => at % 2 === 0)
-      .join(' '),
-  )
-    ? maskLiterals(value)
-    : value;
+  CREDENTIAL_NAME.test(name) || looksLikeToken(value.replace(REFERENCE, ' ')) ? maskLiterals(value) : value;
 
 /** A parameter without a value can be a token itself, as in `?TOKEN` or `?BASE64==`. */
 function maskParameter(parameter: string): string {

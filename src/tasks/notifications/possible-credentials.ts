@@ -19,13 +19,10 @@ type NamedValue = readonly [name: string, value: string];
 
 /**
  * Lists the literal values of a task's requests that could be credentials. An error page often repeats them. Former
- * callbacks count too, because the task may have been updated during its attempt.
+ * callbacks count too, because the task may have been updated during its attempt. A phrase in a URL usually names the
+ * work, so an error has the same words without repeating it.
  */
-export const listPossibleCredentials = (task: TaskSummary): readonly string[] =>
-  Object.values(classifyPossibleCredentials(task)).flat();
-
-/** A phrase in a URL usually names the work, so an error has the same words without repeating it. */
-export function classifyPossibleCredentials({ definition, records }: TaskSummary) {
+export function classifyPossibleCredentials({ definition, records }: Pick<TaskSummary, 'definition' | 'records'>) {
   const callbacks = [definition.callback, ...records.flatMap(({ sent }) => sent?.callback ?? [])];
   const inUrls = callbacks.flatMap(({ url }) => listUrlValues(url));
   const inHeaders = callbacks.flatMap(({ headers }) => listHeaderValues(headers));

@@ -60,7 +60,7 @@ test("below the operator's role, no response shows an alert URL of the node, and
           await call(viewer, 'GET', `${route.path.replace(/\{(\w+)\}/g, (_, name) => params[name])}?${query}`);
     }
     assert.deepEqual((await call(viewer, 'GET', `/v1/dead-letters/groups?target=${origin}/pri`)).items, []);
-    assert.match((await call(viewer, 'GET', `${path}/executions/1`)).attempts[0].excerpt, /^Cannot POST \/\W+\?key=/);
+    assert.match((await call(viewer, 'GET', `${path}/executions/1`)).attempts[0].excerpt, /^Cannot POST \*+ \(\*+\)$/);
 
     const { callback } = await call(editor, 'GET', path);
     assert.equal(callback.url, `${origin}/…`);

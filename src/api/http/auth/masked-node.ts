@@ -16,12 +16,11 @@ import {
 } from '../../../tasks/notifications/masked-definition.ts';
 import { MASK, mayBeNodeAlert } from '../../../tasks/notifications/node-alert.ts';
 import { NOTIFICATION_TAG } from '../../../tasks/notifications/notification-tag.ts';
-import { listPossibleCredentials } from '../../../tasks/notifications/possible-credentials.ts';
+import { classifyPossibleCredentials } from '../../../tasks/notifications/possible-credentials.ts';
+import { maskEchoedUrl } from '../../../tasks/notifications/url-setting.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 
-/** A shorter word in a path is unlikely to be a credential. */
-const CREDENTIAL_CHARS_MIN = 8;
 const JSON_STRING = /"(?:[^"\\]|\\.)*"/g;
 
 /**
@@ -124,11 +123,10 @@ function maskRun(run: Execution, task: TaskSummary | undefined, level: MaskLevel
     const definition = { ...task.definition, callback };
     const shown = [...listRequestValues(maskDefinition(definition, level).callback).values()];
     if (!shown.some(hasMask)) return (text) => text;
-    const path = definition.tags.includes(NOTIFICATION_TAG) ? URL.parse(callback.url)?.pathname : undefined;
-    const segments = path?.split(/[/,]/).filter(({ length }) => length >= CREDENTIAL_CHARS_MIN) ?? [];
-    const values = [...segments, ...listPossibleCredentials({ ...task, definition, records: [] })];
+    const values = Object.values(classifyPossibleCredentials({ definition, records: [] })).flat();
     const hidden = values.filter((value) => !shown.some((text) => text.includes(value)));
-    return (text) => maskValues(text, hidden);
+    const url = definition.tags.includes(NOTIFICATION_TAG) ? callback.url : '';
+    return (text) => maskEchoedUrl(maskValues(text, hidden), url);
   };
   const attempts = run.attempts.map((attempt) => {
     if (!hasText(attempt)) return attempt;

@@ -39,3 +39,15 @@ test("a viewer sees no masked value in a run's stack, progress or result, and se
   assert.deepEqual(await node.view('withProgress', []), [build('*')]);
   assert.deepEqual(run, build('hush-hush'));
 });
+
+test("a viewer does not read a short topic in the response to a task's notification", async () => {
+  const callback = { url: 'https://ntfy.example/pager', method: 'POST', headers: {}, body: null } as const;
+  const { task } = new Scenario().create({ tags: ['xcron:notice', 'shop'], callback });
+  const build = (topic: string) => {
+    const attempts = [{ version: task.version, excerpt: `no topic ${topic} here` }];
+    return { executionId: 'e', taskId: task.taskId, attempts };
+  };
+  const read = async (name: string) => ok(name === 'taskSummary' ? task : build('pager'));
+  const node = createMaskedNode({ read } as unknown as SchedulerNode, 'credentials') as OpaqueReader;
+  assert.deepEqual(await node.read('execution', {}), ok(build('*')));
+});
