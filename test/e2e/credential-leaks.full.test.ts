@@ -59,7 +59,6 @@ async function startTarget(t: TestContext, search: LeakSearch) {
     if (kind === 'token') return { status: 200, body: token };
     if (kind === 'report') return { status: 202 };
     const body = JSON.stringify({ error: echo(request) });
-    if (kind === 'down') return { status: 503, body };
     if (kind === 'redirect') return { status: 302, headers: { location: `/login?next=${request.url}` }, body };
     return { status: kind === 'ok' ? 200 : 400, body };
   });
@@ -249,10 +248,11 @@ test('no credential appears in what a viewer can read, in logs, metrics, alerts 
   }
   const testUrl = `${target.url}/hooks/${search.plant('task', 'URL of a test notification')}`;
   await send('POST', '/v1/notifications/test', { url: testUrl });
-  // A route that is down is listed by name, and only its ids would be replaced there.
+  // A route that is down is listed by name. It needs its own origin, because any response would end its outage.
+  const down = await startFakeNode(t, (request) => ({ status: 503, body: echo(request) }));
   const topic = search.track('task', 'a topic of plain words', 'plain-words-topic');
   for (let count = 0; count < ROUTE_DOWN_FAILURES; count += 1)
-    await send('POST', '/v1/notifications/test', { url: `${target.url}/down/${topic}` });
+    await send('POST', '/v1/notifications/test', { url: `${down.url}/${topic}` });
   await waitFor(async () => {
     const { items } = await send<{ items: { state: string; reason: string }[] }>('GET', '/v1/targets');
     return items.some(({ state, reason }) => state === 'down' && reason === '503');
@@ -326,7 +326,7 @@ test('no credential appears in what a viewer can read, in logs, metrics, alerts 
         '/v1/receivers/{name}/poll': [{ id: 'poll', take: 1 }],
         '/v1/calendars/{name}': [{ days: ['2040-01-02'] }],
       },
-      markedUrls: target.requests.map(({ url }) => target.url + url).filter((url, at, all) => all.indexOf(url) === at),
+      markedUrls: [...new Set([target, down].flatMap((one) => one.requests.map(({ url }) => one.url + url)))],
       endOfStream: last.id,
     },
     search,
