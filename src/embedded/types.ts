@@ -15,7 +15,7 @@ export interface NodeOptions {
   readonly host?: string;
   /**
    * The token that clients of the HTTP API must send. `client` sends it automatically. By default, the node keeps one in
-   * `dataDir`, except with `clock`, `dataDir: null` or the setting `insecure_open`, and in a cluster.
+   * `dataDir`, except with `clock` or the setting `insecure_open`, and in a cluster.
    */
   readonly token?: string | undefined;
   /** The namespace that `client` uses. `XCRON_NAMESPACE` does not apply. */

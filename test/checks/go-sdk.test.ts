@@ -35,7 +35,7 @@ async function buildAndRunApplication(t: TestContext, buildEnv: Readonly<Record<
   });
   const node = await startNode({ dataDir: null, log: () => {} });
   t.after(node.stop);
-  const child = spawn(join(cwd, 'clinic'), { env: { XCRON_URL: node.url } });
+  const child = spawn(join(cwd, 'clinic'), { env: { XCRON_URL: node.url, XCRON_API_TOKEN: node.token } });
   t.after(() => child.kill('SIGKILL'));
   const { output, ended } = captureChildOutput(child);
   await until(() => output().includes('reminding Ada'), output);

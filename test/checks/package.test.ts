@@ -46,7 +46,7 @@ function assertRunsJob(project: string): void {
     import { connect, defineJob } from 'xcron/client';
     const node = await startNode({ dataDir: null });
     const { promise, resolve } = Promise.withResolvers();
-    const app = connect({ url: node.url }).app('shop', { greet: defineJob('greet', { run: ({ data }) => resolve(data) }) });
+    const app = connect({ url: node.url, token: node.token }).app('shop', { greet: defineJob('greet', { run: ({ data }) => resolve(data) }) });
     const worker = await app.work();
     await app.greet.enqueue('Ada');
     console.log(await promise);

@@ -16,7 +16,7 @@ const connectCli = (url: string) => ({
 });
 
 async function startShop(t: TestContext) {
-  const { client, url, stop } = await startNode({ dataDir: null });
+  const { client, url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(stop);
   let snoozes = 0;
   const run = ({ data }: JobRun<string>) => {
@@ -60,7 +60,7 @@ test('a terminal shows jobs without HTTP terms, and a pipe keeps its format', as
 });
 
 test('a terminal shows an interrupted attempt as such, and not as an error', async (t) => {
-  const { client, url, stop } = await startNode({ dataDir: null });
+  const { client, url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(stop);
   const started = Promise.withResolvers<void>();
   async function run({ signal }: JobRun<undefined>) {
@@ -129,7 +129,7 @@ test('a run that a policy skipped is missed on a terminal, with its reason', asy
 
 /** Leaves one dead letter of the job type `mail` in each app. */
 async function startWithDeadLetters(t: TestContext, apps: readonly { name: string; namespace?: string }[]) {
-  const { url, stop } = await startNode({ dataDir: null });
+  const { url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(stop);
   const mail = defineJob('mail', { retry: { attempts: 1 }, run: () => Promise.reject(new Error('no address')) });
   for (const { name, ...scope } of apps) {

@@ -72,7 +72,7 @@ test('a client without a URL reads XCRON_URL, and then XCRON_SERVER', async (t) 
   assert.throws(() => connect(), /first is not the URL of a node/);
   process.env.XCRON_URL = '';
   assert.throws(() => connect(), /second is not the URL of a node/);
-  const { url, stop } = await startNode({ dataDir: null, log() {} });
+  const { url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true }, log() {} });
   t.after(stop);
   assert.equal((await connect({ url }).create(TASK)).namespace, null);
   process.env.XCRON_NAMESPACE = 'a/b';

@@ -23,7 +23,7 @@ interface ListedTask {
 
 for (const { timezone, from, next } of expected.tables) {
   test(`xcron task import accepts every line except @reboot and schedules it as expected in ${timezone}`, async () => {
-    const node = await startNode({ dataDir: null });
+    const node = await startNode({ dataDir: null, settings: { insecure_open: true } });
     try {
       const flags = ['--url', 'http://127.0.0.1:9/', '--timezone', timezone, '--server', node.url];
       const { code, out, err } = await runCliInProcess(['task', 'import', crontab, ...flags]);

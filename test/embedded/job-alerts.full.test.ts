@@ -41,7 +41,7 @@ test('100 jobs that throw one error send one chat message, and later one with th
 });
 
 test('only a failed attempt records its worker, also if its lease has expired', async (t) => {
-  const node = await startNode({ dataDir: null });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(node.stop);
   const { client, url } = node;
   const attemptsOf = async (id: string) => (await Array.fromAsync(client.executions(id)))[0]?.attempts ?? [];

@@ -7,7 +7,7 @@ import { DISTANT_CRON } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 
 async function start(t) {
-  const node = await startNode({ dataDir: null });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(node.stop);
   const xcron = (line: string) => runCliInProcess([...line.split(' '), '--server', node.url]);
   return { client: node.client, xcron };

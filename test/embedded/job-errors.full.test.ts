@@ -12,7 +12,7 @@ const once = { retry: { attempts: 1 } };
 const waitFor = (condition: () => boolean | Promise<boolean>) => until(condition, () => String(condition), 50_000);
 
 async function start(t: TestContext, options: NodeOptions = {}) {
-  const node = await startNode({ dataDir: null, ...options });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true }, ...options });
   t.after(node.stop);
   const log: string[] = [];
   return { client: node.client, url: node.url, log, onError: (message: string) => void log.push(message) };

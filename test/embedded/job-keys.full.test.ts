@@ -5,7 +5,7 @@ import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { until } from '../harness/wait.ts';
 
 async function start(t: TestContext, options: Parameters<typeof startNode>[0] = {}) {
-  const node = await startNode({ dataDir: null, log() {}, ...options });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true }, log() {}, ...options });
   t.after(node.stop);
   return node;
 }

@@ -162,7 +162,7 @@ test('with concurrent producers and a polling worker, a run starts after every k
       return seen;
     },
   });
-  const createProducer = () => connect({ url: node.url }).app('app', { refresh });
+  const createProducer = () => connect({ url: node.url, token: node.token }).app('app', { refresh });
   const worker = await createProducer().work({ concurrency: 4 });
   t.after(() => worker.stop().then(node.stop));
   const produce = async (app: ReturnType<typeof createProducer>): Promise<void> => {

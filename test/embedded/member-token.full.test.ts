@@ -14,7 +14,7 @@ test('a member of a cluster makes no token, and without one refuses a new secret
   try {
     assert.equal(node.token, undefined);
     const callback = { url: YEARLY_TASK.callback.url + formatSecretReference('key') };
-    await assert.rejects(node.client.create({ ...YEARLY_TASK, callback }), /has no API token/);
+    await assert.rejects(node.client.create({ ...YEARLY_TASK, callback }), /has no API token.*token in startNode/);
   } finally {
     await node.stop();
   }

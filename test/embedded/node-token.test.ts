@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { defineJob } from '../../src/client/client.ts';
+import { connect, defineJob } from '../../src/client/client.ts';
 import { type LogEntry, movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { formatSecretReference } from '../../src/tasks/callbacks/redact-secrets.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
@@ -30,14 +30,16 @@ test('a node with a directory requires the token that it keeps there, which its 
   await node.stop();
 });
 
-test('a test clock, a temporary directory, insecure_open and a given token store no token', async (t) => {
+test('a node with a temporary directory and the real clock requires a token too', async (t) => {
+  const node = await startNode({ dataDir: null, secrets });
+  t.after(node.stop);
+  assert.equal(await readStatusWithoutToken(node.url), 401);
+  await connect({ url: node.url, token: node.token }).create(TASK_WITH_SECRET);
+});
+
+test('a test clock, insecure_open and a given token store no token', async (t) => {
   const token = 'a-token-of-sufficient-length';
-  for (const options of [
-    { clock: movableClock() },
-    { dataDir: null },
-    { settings: { insecure_open: true } },
-    { token },
-  ]) {
+  for (const options of [{ clock: movableClock() }, { settings: { insecure_open: true } }, { token }]) {
     const dataDir = createTemporaryDirectory(t);
     const node = await startNode({ dataDir, secrets, ...options });
     t.after(node.stop);

@@ -15,7 +15,7 @@ const DECLARED = { 'xcron-result': 'json' };
 async function setUp(t: TestContext) {
   const target = createServer().listen(0, '127.0.0.1');
   await once(target, 'listening');
-  const node = await startNode({ dataDir: null, secrets: { api: SECRET } });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true }, secrets: { api: SECRET } });
   t.after(async () => {
     target.close().closeAllConnections();
     await node.stop();

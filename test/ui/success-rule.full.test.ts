@@ -16,7 +16,7 @@ test('the editor replaces a success rule, and a rejected attempt shows the condi
   );
   t.after(() => target.close());
   await once(target, 'listening');
-  const { url, client, stop } = await startNode({ dataDir: null });
+  const { url, client, stop } = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(stop);
   const { id } = await client.create({
     schedule: NEVER_DUE,

@@ -18,8 +18,9 @@ const adapt = (url: string, name: string, conversion: string): string =>
     import { ${name} as original } from ${JSON.stringify(url)};
     export * from ${JSON.stringify(url)};
     export const ${name} = (options, ...rest) => original({ ...options, ${conversion} }, ...rest);`)}`;
+const UPGRADE_STEPS = 'dataDir: options.dataDir ?? null, settings: { insecure_open: true, ...options.settings }';
 const REDIRECTS = new Map([
-  [RELEASED + RUN, adapt(CURRENT + RUN, 'runEmbeddedNode', 'dataDir: options.dataDir ?? null')],
+  [RELEASED + RUN, adapt(CURRENT + RUN, 'runEmbeddedNode', UPGRADE_STEPS)],
   [RELEASED + CLOCK, CURRENT + CLOCK],
   [CURRENT + CLIENT, adapt(RELEASED + CLIENT, 'connect', 'namespace: options.namespace ?? undefined')],
   [CURRENT + RECEIVER, RELEASED + RECEIVER],

@@ -39,7 +39,7 @@ test('a CronJob with Forbid starts once while its job outlasts several due times
   const port = await reservePort();
   const started: ServerResponse[] = [];
   await listen(t, port, (_, response) => void started.push(response));
-  const node = await startNode({ dataDir: null });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(() => node.stop());
   const manifest = 'kind: CronJob\nmetadata: { name: a }\nspec: { schedule: "@every 1s", concurrencyPolicy: Forbid }';
   await importText(t, manifest, node.url, `http://127.0.0.1:${port}/`);

@@ -5,7 +5,7 @@ import { startNode } from '../../../src/embedded/embedded.ts';
 import { runCliInProcess } from '../cli-harness.ts';
 
 test('task list and the client find a job by its payload, but cannot cancel by it', async (t) => {
-  const { url, stop } = await startNode({ dataDir: null, log() {} });
+  const { url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true }, log() {} });
   t.after(() => stop());
   const client = connect({ url });
   const { mail } = client.app('shop', { mail: defineJob('mail', { run(_order: string) {} }) });

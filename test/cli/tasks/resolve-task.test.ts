@@ -5,7 +5,7 @@ import { NEVER_DUE } from '../../harness/schedules.ts';
 import { runCliInProcess, startFakeNode } from '../cli-harness.ts';
 
 async function start(t: TestContext) {
-  const { url, stop } = await startNode({ dataDir: null, log() {} });
+  const { url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true }, log() {} });
   t.after(() => stop());
   const cli = (...args: string[]) => runCliInProcess([...args, '--server', url]);
   const task = (...args: string[]) => cli('task', ...args);

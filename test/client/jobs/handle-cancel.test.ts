@@ -6,7 +6,7 @@ import { movableClock, startNode } from '../../../src/embedded/embedded.ts';
 import { DISTANT_CRON } from '../../harness/schedules.ts';
 
 test('a handle cancels only the job of its call', async (t) => {
-  const { url, stop } = await startNode({ dataDir: null, log() {} });
+  const { url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true }, log() {} });
   const client = connect({ url, namespace: 'tenant' });
   let started = Promise.withResolvers<AbortSignal>();
   const released = Promise.withResolvers<void>();

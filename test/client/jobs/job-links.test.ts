@@ -11,7 +11,7 @@ const extract = defineJob('extract', { schedule: DISTANT_CRON, run });
 const load = defineJob('load', { after: ['extract'], run });
 
 async function start(t: TestContext) {
-  const node = await startNode({ dataDir: null });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(node.stop);
   const warnings: string[] = [];
   t.mock.method(console, 'warn', (message: string) => void warnings.push(message));

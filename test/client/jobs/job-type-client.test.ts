@@ -13,7 +13,7 @@ test('a job type is counted and emptied only in its namespace, and keeps its sch
   const node = await startNode({ dataDir: null, log() {} });
   t.after(node.stop);
   const shop = node.client.app('shop', { mail, digest });
-  const staging = connect({ url: node.url, namespace: 'staging' }).app('shop', { mail });
+  const staging = connect({ url: node.url, token: node.token, namespace: 'staging' }).app('shop', { mail });
   for (const job of [shop.digest, staging.mail]) await job.schedule(0, { delay: '1h' });
   await until(
     async () => !(await shop.mail.counts()).partial,
@@ -59,14 +59,14 @@ test('cancelQueued follows the cursor, and rejects if a job may remain', async (
     status: 200,
     body: JSON.stringify({ done: 2, failed: failures.shift(), next_cursor: JSON.parse(body).cursor ? null : 'a' }),
   }));
-  const type = connect({ url: node.url }).jobType('shop', 'mail');
+  const type = connect({ url: node.url, token: node.token }).jobType('shop', 'mail');
   assert.equal(await type.cancelQueued(), 4);
   await assert.rejects(type.cancelQueued(), { code: 'outcome_unknown', message: /may not be cancelled: no leader/ });
 });
 
 test('a mistaken call does not select more jobs than intended', async (t) => {
   const node = await startFakeNode(t, () => ({ status: 200, body: '{"next_cursor":null}' }));
-  const xcron = connect({ url: node.url });
+  const xcron = connect({ url: node.url, token: node.token });
   assert.throws(() => xcron.jobType('shop'), /needs the names of an app and a job/);
   await assert.rejects(xcron.jobType('shop', 'mail').cancelQueued({ group: 'customer-7' }), /has no option group/);
   assert.deepEqual(node.requests, []);

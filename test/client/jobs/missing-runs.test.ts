@@ -6,7 +6,7 @@ import { JOB_WAITER } from '../../../src/client/jobs/job-task-client.ts';
 import { startNode } from '../../../src/embedded/embedded.ts';
 
 test('result() does not invent the end of a job whose run is not stored', async (t) => {
-  const { client, url, stop } = await startNode({ dataDir: null, log() {} });
+  const { client, url, stop } = await startNode({ dataDir: null, settings: { insecure_open: true }, log() {} });
   t.after(stop);
   const mail = defineJob('mail', { run: () => Promise.reject(new NonRetryableError('broken')) });
   const shop = client.app('shop', { mail });

@@ -12,7 +12,7 @@ const TASK = { schedule: DISTANT_CRON, callback: { url: 'http://127.0.0.1:9000/r
 
 /** Connects through a proxy that forwards every request, but can replace the next response with a 503. */
 async function connectThroughProxy(t: TestContext) {
-  const node = await startNode({ dataDir: null, log: () => {} });
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true }, log: () => {} });
   t.after(node.stop);
   let replacement: string | null = null;
   const proxy = await startFakeNode(t, async ({ method, url, body, headers: received }) => {

@@ -16,7 +16,7 @@ type OutgoingRequest = NotificationConfig & Partial<Omit<Callback, 'url'>>;
 
 const MESSAGE =
   'would add or change a request with a secret reference, but this node has no API token, so any local program could ' +
-  'take its secrets: start it with a token (XCRON_API_TOKEN), or accept that with --insecure-open';
+  'take its secrets: start it with a token (XCRON_API_TOKEN, or token in startNode), or accept that with --insecure-open';
 
 const hasSecretReference = ({ url, headers = {} }: OutgoingRequest): boolean =>
   [url, ...Object.values(headers)].some((text) => text?.includes(SECRET_REFERENCE_PREFIX));

@@ -19,7 +19,7 @@ test('an HTTP task and a task that reports can neither get nor keep a group conc
 });
 
 test('xcron job enqueue sets a group concurrency, and refuses an invalid one', async (t) => {
-  const { url, client, stop } = await startNode({ dataDir: null });
+  const { url, client, stop } = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(stop);
   const enqueue = (limit: string) =>
     runCliInProcess(['job', 'enqueue', 'shop:export', '--key', 'k', '--group-concurrency', limit, '--server', url]);
