@@ -78,7 +78,7 @@ export class AlertChannels {
     return [...missingSettings].flatMap(([name, atMs]) => {
       if (Math.abs(clock.nowMs() - atMs) >= FAILING_AFTER_MS) return [];
       const subject = `--on-${name}-url`;
-      const text = `Alerts to ${subject} are waiting, because the leader lacks that setting: set it on every node`;
+      const text = `Alerts to ${subject} are waiting, because the leader lacks that setting: set it on every node, or cancel them (tag ${NOTIFICATION_TAG})`;
       return { kind: 'alerts_failing', subject, state: 'failed', text };
     });
   }

@@ -74,3 +74,16 @@ for (const repaired of [CHAT, 'http://other.test/new-topic'])
     );
     assert.deepEqual(problems(), []);
   });
+
+test('after the setting was removed on purpose, the problem names a way to end it', async (t) => {
+  const { cluster, clock, settings, request, failTask, loseLeader, problems } = await start(t, ['n1']);
+  cluster.setTargetStatus(500);
+  await failTask();
+  settings.url = null;
+  await loseLeader();
+  await clock.advance(60_000);
+  const [, tag] = /cancel them \(tag (\S+)\)/.exec(problems()[0].text);
+  assert.equal((await request('POST', '/v1/tasks/bulk/cancel', { json: { filter: { tag } } })).status, 200);
+  await clock.advance(60_000);
+  assert.deepEqual(problems(), []);
+});
