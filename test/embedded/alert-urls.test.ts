@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { createTemporaryDirectory, runCliInProcess } from '../cli/cli-harness.ts';
+import { startMockRelay } from '../harness/mock-relay.ts';
 import { startHttpTarget } from '../node/delivery/http/test-servers.ts';
 
 const TOKEN = 'token-of-the-administrator';
@@ -93,6 +94,21 @@ test('level 19 stores the URL for the previous release, and that alert is sent a
     chat.status = 200;
     await call('POST', '/v1/dead-letters/retry', { filter: { task_id: alert.id } });
     assert.deepEqual(chat.paths, [PATH, PATH, PATH]);
+  } finally {
+    await stop();
+  }
+});
+
+test('an alert to a webhook is mailed, without its success rule, if the setting has become an address', async (t) => {
+  const relay = await startMockRelay(t);
+  const { call, restart, stop, alert, path } = await setUp(t, 404, { notification_format: 'telegram' });
+  try {
+    const smtp_url = `smtp://127.0.0.1:${relay.port}?tls=off`;
+    await restart({ on_failure_url: 'mailto:ops@example.com', smtp_url, mail_from: 'xcron@example.com' });
+    await call('POST', '/v1/dead-letters/retry', { filter: { task_id: alert.id } });
+    assert.equal(JSON.parse((await call('GET', `${path}/executions`)).text).items[0].state, 'succeeded');
+    assert.equal(relay.messages.length, 1);
+    assert.match(relay.messages[0], /Subject: \[xcron\] failure of task.*failed/s);
   } finally {
     await stop();
   }

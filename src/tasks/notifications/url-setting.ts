@@ -1,7 +1,8 @@
 import { isMailUrl } from '../callbacks/mail-url.ts';
 import { maskValues, PARTIAL_SECRET_CHARS_MIN } from '../callbacks/redact-secrets.ts';
 import { ENTRY_VERSION } from '../log/entry-version.ts';
-import type { UrlSetting } from '../task.ts';
+import type { TaskDefinition, UrlSetting } from '../task.ts';
+import { PREFIX } from './chat-message.ts';
 import { maskCallback } from './node-alert.ts';
 import type { NotificationRecipient } from './notification-task.ts';
 
@@ -18,6 +19,10 @@ export const referToSetting = (
   featureLevel: number,
 ): Pick<NotificationRecipient, 'url' | 'urlSetting'> =>
   featureLevel < ENTRY_VERSION || isMailUrl(url) ? { url } : { ...maskCallback({ url }), urlSetting };
+
+/** An alert that was built for a webhook becomes the text of a mail if its setting has since changed to an address. */
+export const adaptBodyToUrl = (body: string | null, { name }: TaskDefinition, url: string): string | null =>
+  isMailUrl(url) ? JSON.stringify({ subject: PREFIX + name, text: body }) : body;
 
 /** Masks what a response or an error repeats of a URL, except for its origin and its secret references. */
 export function maskEchoedUrl(text: string, url: string): string {

@@ -189,8 +189,8 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
   };
 }
 
-/** A mail has no signature and no HTTP headers, so a missing secret must not prevent it. */
-export const omitHttpFields = ({ signature: _, ...request }: CallbackRequest): CallbackRequest => ({
+/** A mail has no signature, HTTP headers or response body, so no missing secret or success rule may fail it. */
+export const omitHttpFields = ({ signature: _, successIf: _rule, ...request }: CallbackRequest): CallbackRequest => ({
   ...request,
   headers: {},
 });
