@@ -17,6 +17,7 @@ async function setUp(t: TestContext, status: number, extraSettings: object = {})
   const target = await startHttpTarget(t, ({ url }, response) => {
     if (url === '/work') return response.writeHead(400).end();
     chat.paths.push(url);
+    if (url === '/outages') return response.end();
     return response.writeHead(chat.status, { location: `/v2${url}` }).end(`Cannot POST ${encodeURIComponent(url)}`);
   });
   const { origin } = new URL(target.url);
@@ -123,4 +124,24 @@ test('neither --print-config nor the error for an invalid value shows an alert o
       assert.match(printed, new RegExp(`${flag.slice(2).replaceAll('-', '_')}[ =]+\\((set, )?not shown`));
       assert.doesNotMatch(printed, HIDDEN);
     }
+});
+
+test('a success at one alert URL does not end the outage of another on the same origin', async (t) => {
+  const { chat, origin, call, restart, stop } = await setUp(t, 503);
+  const listDown = async () =>
+    JSON.parse((await call('GET', '/v1/targets')).text).items.filter(({ state }) => state === 'down');
+  try {
+    await restart({ on_failure_url: origin + PATH, on_target_url: `${origin}/outages` });
+    for (let second = 0; second < 60 && (await listDown()).length === 0; second += 1);
+    const [down] = await listDown();
+    assert.match(down.target, /\/\*\/on-failure-url$/);
+    await call('POST', '/v1/notifications/test', { on: 'target' });
+    assert.ok(chat.paths.includes('/outages'));
+    assert.deepEqual(
+      (await listDown()).map(({ target }) => target),
+      [down.target],
+    );
+  } finally {
+    await stop();
+  }
 });

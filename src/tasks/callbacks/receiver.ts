@@ -49,15 +49,18 @@ export function parseWorkerTarget(target: string | null | undefined) {
 export interface CallbackOwner {
   readonly namespace?: string | null | undefined;
   readonly tags?: readonly string[] | undefined;
+  readonly urlSetting?: string;
   readonly callback: { readonly url: string };
 }
 
 /**
  * Returns the URL by which a task is routed, named and filtered. A receiver URL is qualified with the task's namespace.
- * The whole path of a notification is `*`, because a plain word can be its credential, like a topic of ntfy.
+ * The whole path of a notification is `*`, because a plain word can be its credential, like a topic of ntfy. Each
+ * alert URL of the node has its own route, so that a success at one does not end the outage of another.
  */
-export function resolveCallbackUrl({ namespace, tags, callback: { url } }: CallbackOwner): string {
+export function resolveCallbackUrl({ namespace, tags, urlSetting, callback: { url } }: CallbackOwner): string {
   if (url.startsWith(MAIL_SCHEME)) return `${MAIL_TARGET}/`;
+  if (!isReceiverUrl(url) && urlSetting !== undefined) return `${URL.parse(url)?.origin}/*/on-${urlSetting}-url`;
   if (!isReceiverUrl(url)) return tags?.includes(NOTIFICATION_TAG) ? `${URL.parse(url)?.origin}/*` : url;
   return namespace == null
     ? url
