@@ -18,6 +18,7 @@ import {
 } from './line-schedules.ts';
 import { listRunners, PRODUCT } from './list-runners.ts';
 import type { Crontab } from './load-crontab.ts';
+import { addRunVariables } from './run-variables.ts';
 import { ShutdownProbe } from './shutdown-probe.ts';
 
 interface CronRunnerOptions {
@@ -183,14 +184,14 @@ export class CronRunner {
       sdk: () => (retired.aborted || this.#stopping.signal.aborted ? PRODUCT : `${PRODUCT}/${crontab.fingerprint}`),
       onError: (message: string) => terminal.err(escapeControlCharacters(message)),
     };
-    // The path selects a line of the local file. Nothing that the node sends reaches the command.
+    // The path selects a line of the local file. No text that the node sends reaches the command.
     const worker = startWorker(options, async (run) => {
       const line = lines.get(run.path.slice(1));
       if (line === undefined) return { status: 422, text: 'the crontab has no line with this name' };
       if (await this.#shutdown.isShuttingDown()) this.#stopForShutdown();
       // Unlike a snooze, a release keeps the run's start deadline, so the run is not late without an alert.
       if (retired.aborted || run.signal.aborted) return { status: 503, released: true };
-      return executeRun(line, run, executor, client);
+      return executeRun(addRunVariables(line, run, crontab.timezone), run, executor, client);
     });
     retired.addEventListener('abort', () => {
       this.#draining = Promise.all([this.#draining, worker.stop()]);

@@ -4,7 +4,7 @@ import { findOwnUser } from '../own-user.ts';
 import type { CronOptions } from './cron-options.ts';
 import type { CronLine } from './load-crontab.ts';
 
-/** How to start a command. It depends only on the local file and on the runner's environment, never on a node. */
+/** How to start a command. It depends only on the local file, the runner's environment and the time of the run. */
 export interface Invocation {
   readonly file: string;
   readonly args: readonly string[];

@@ -6,6 +6,7 @@ import { formatRanges } from '../../schedule/format-values.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { findZone } from '../../schedule/zones/time-zone.ts';
+import { findCommandVariables } from '../../tasks/variables/command-variables.ts';
 import { detectUserColumn, findLeadingUser, mayStartWithUser, type UserColumnHints } from './crontab-users.ts';
 import type { LineDiagnostic } from './import-entry.ts';
 
@@ -104,7 +105,9 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
         const isTruncated = isTruncatedByPercent(invocation);
         // BusyBox and supercronic treat a percent sign literally.
         const isPercentLiteral = isTruncated && (system === 'busybox' || system === 'supercronic');
-        if (isTruncated && !isPercentLiteral) refused.push({ line, reason: UNESCAPED_PERCENT_MESSAGE });
+        const [variable] = findCommandVariables(written);
+        if (variable) refused.push({ line, reason: `only xcron cron sets ${variable}: run this line with it` });
+        else if (isTruncated && !isPercentLiteral) refused.push({ line, reason: UNESCAPED_PERCENT_MESSAGE });
         else {
           const run = isPercentLiteral ? { command: parsed.command } : invocation;
           tasks.push({ line, timezone: zone.name, schedule, ...delay, ...run, written });
