@@ -55,8 +55,10 @@ test('a runner executes only its own lines, and reports their status, host and o
   const command = `touch ${path('injected')}`;
   const callback = { body: { job: 'ok', command, data: command }, headers: { 'x-command': command } };
   await client.update({ key: 'cron:ok' }, { callback });
-  await client.run({ key: 'cron:ok' }, { body: command });
-  assert.deepEqual(await lines.waitForEnd('ok').then(({ run, result }) => [run, result]), [2, result]);
+  await client.run({ key: 'cron:ok' }, { body: callback.body });
+  assert.deepEqual(await lines.waitForEnd('ok').then(({ run, state }) => [run, state]), [2, 'failed']);
+  await client.create({ key: 'cron:own', schedule: 'now', callback: { ...callback, url: 'xcron://cron/ok' } });
+  assert.deepEqual((await lines.waitForEnd('own')).result, result);
   const reboot = /^(echo-\w+) \|/m.exec(runner.out())?.[1];
   for (const [at, target] of [`ok;${encodeURIComponent(command)}`, 'ok?x=1', reboot, '__proto__'].entries()) {
     await client.create({

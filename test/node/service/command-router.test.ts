@@ -39,6 +39,21 @@ test('a node that is catching up reports that instead, because its feature level
   assert.equal((await commandRouter.write(GATED, CONTEXT)).reason, 'starting');
 });
 
+test('variables for a worker are refused until the feature level has risen', () => {
+  const callback = { ...PLAIN.draft.callback, url: 'xcron://cron/dump', headers: { day: `\${run.date}` } };
+  const create = (variables: 'all' | 'off') => ({ ...PLAIN, draft: draft({ callback, variables }) });
+  const update = { type: 'UpdateTask', taskId: '1' as TaskId, version: null, changes: { callback } } as const;
+  for (const command of [create('all'), update]) {
+    assert.equal(checkFeatureGates(ENTRY_VERSION - 1, command)?.code, 'feature_level_too_low');
+    assert.equal(checkFeatureGates(ENTRY_VERSION, command), null);
+  }
+  assert.equal(checkFeatureGates(ENTRY_VERSION - 1, create('off')), null);
+  assert.equal(
+    checkFeatureGates(ENTRY_VERSION - 1, { ...update, changes: { callback: { ...callback, headers: {} } } }),
+    null,
+  );
+});
+
 test('run.previous is refused until the feature level has risen, unless it is sent literally', () => {
   const callback = { ...PLAIN.draft.callback, url: `https://shop.example/\${run.previous.date}` };
   const create = (variables: 'url' | 'off') => ({ ...PLAIN, draft: draft({ callback, variables }) });
