@@ -2,12 +2,13 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type Server, request as sendRequest } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
+import { text } from 'node:stream/consumers';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { findProgram } from '../../ops/tools/system-tools.ts';
@@ -15,6 +16,7 @@ import { connect, type Execution, type Task, type Xcron } from '../../src/client
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { previewFires } from '../../src/schedule/preview.ts';
+import { runCliInProcess } from '../cli/cli-harness.ts';
 import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
 import { NEVER_DUE } from '../harness/schedules.ts';
@@ -34,6 +36,12 @@ const CRONTAB = ['CRON_TZ=UTC', '0 3 * * * cat > proof%hello', '0 4 * * * exit 3
 
 const post = (url: string, json: unknown, method = 'POST'): Promise<Response> =>
   fetch(url, { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(json) });
+
+async function listen(t: TestContext, server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
 
 describe('the recipes in the docs', () => {
   let data: string;
@@ -121,6 +129,108 @@ describe('the recipes in the docs', () => {
     await until(() => output().includes('published intro.mp4'), output);
   });
 
+  /** Starts a node with a test clock, and installs the package for a reader of that node. */
+  async function startWithClock(t: TestContext, start?: string) {
+    const clock = movableClock(start);
+    const { url, client, stop } = await startNode({ clock });
+    t.after(stop);
+    const ownReader = await createDocsReader({ nodeUrl: url, tarball });
+    t.after(ownReader.remove);
+    await ownReader.run('npm install express');
+    return { clock, url, client, ownReader };
+  }
+
+  test('the summary recipe waits for every part, and a retry of the parent repeats none', async (t) => {
+    const { clock, url, client, ownReader } = await startWithClock(t);
+    const listJobs = (job: string): Promise<Task[]> => Array.fromAsync(client.list({ name: `shop:${job}` }));
+    const setPaused = async (job: string, action: 'pause' | 'resume'): Promise<void> => {
+      const { code, err } = await runCliInProcess(['job', action, `shop:${job}`, '--server', url]);
+      assert.equal(code, 0, err);
+    };
+    // The first attempt of the parent enqueues its parts, and then fails to enqueue the summary.
+    let isRefusing = true;
+    const proxy = createServer(async (request, response) => {
+      const body = await text(request);
+      if (isRefusing && request.url === '/v1/jobs' && body.includes('"summary"')) return response.writeHead(403).end();
+      const { method, url: path, headers } = request;
+      const onward = sendRequest(`${url}${path}`, { method, headers }, (reply) =>
+        reply.pipe(response.writeHead(reply.statusCode ?? 502, reply.headers)),
+      );
+      return onward.on('error', () => response.destroy()).end(body);
+    });
+    const ports = { [new URL(url).port]: await listen(t, proxy) };
+    const { output } = ownReader.startWithoutPort(t, 'summary.mjs', ports);
+    const countInvoices = (): number => output().match(/^invoiced/gm)?.length ?? 0;
+    await until(
+      async () => (await listJobs('invoice')).filter(({ state }) => state === 'completed').length === 3,
+      output,
+    );
+    const [parent] = await listJobs('month');
+    const readRun = async (task?: Task) => (await client.executions(task?.id ?? '').next()).value ?? undefined;
+    await until(async () => (await readRun(parent))?.state === 'waiting', output);
+    isRefusing = false;
+    await clock.advance('10m');
+    await until(() => output().includes('3 of 3 invoices are sent'), output);
+    const retried = await readRun(parent);
+    assert.deepEqual([retried?.state, retried?.attempts.length, countInvoices()], ['succeeded', 2, 3]);
+
+    await setPaused('invoice', 'pause');
+    await client.create({
+      name: 'shop:month',
+      schedule: 'now',
+      callback: { url: 'xcron://shop/month', body: { job: 'month', data: ['ken', 'rob'] } },
+    });
+    await until(async () => (await listJobs('summary')).length === 2, output);
+    await clock.advance('30m');
+    assert.equal(output().match(/invoices are sent/g)?.length, 1);
+    const [cancelled] = (await listJobs('invoice')).filter(({ state }) => state !== 'completed');
+    await client.cancel(cancelled?.id ?? '');
+    await setPaused('invoice', 'resume');
+    await clock.advance('2m');
+    await until(() => output().includes('1 of 2 invoices are sent'), output);
+    assert.deepEqual([output().match(/invoices are sent/g)?.length, countInvoices()], [2, 4]);
+  });
+
+  test('the poller recipe waits after each run, and resumes after a long outage of its feed or its worker', async (t) => {
+    const { clock, client, ownReader } = await startWithClock(t, '2027-01-04T00:01:00Z');
+    let status = 200;
+    let polls = 0;
+    const feed = createServer((_, response) => {
+      polls += 1;
+      response.writeHead(status).end();
+    });
+    const ports = { [ownReader.port]: await listen(t, feed) };
+    const first = ownReader.startWithoutPort(t, 'poller.mjs', ports);
+    const key = { key: 'feed:poll:feed' };
+    const countPolls = async (duration: string): Promise<number> => {
+      const before = polls;
+      await clock.advance(duration);
+      return polls - before;
+    };
+    const hasPolled = async () =>
+      (await Array.fromAsync(client.executions(key))).some(({ state }) => state === 'succeeded');
+    await until(async () => (await client.get(key)) !== null && hasPolled(), first.output);
+    assert.equal(await countPolls('1h'), 12);
+
+    status = 503;
+    // The outage lasts until a run has used up its attempts, which ends the series.
+    while ((await client.allExecutions({ state: ['failed'] }).next()).done) await clock.advance('1h');
+    status = 200;
+    await clock.advance('2h');
+    assert.equal(await countPolls('1h'), 12);
+
+    await first.stop();
+    await clock.advance('48h');
+    const second = ownReader.startWithoutPort(t, 'poller.mjs', ports);
+    await until(() => clock.advance('1m').then(() => second.output().includes('received')), second.output);
+    await clock.advance('10m');
+    assert.equal(await countPolls('1h'), 12);
+
+    await client.pause({ key: 'feed:restart' });
+    await client.cancel(key);
+    assert.equal(await countPolls('3h'), 0);
+  });
+
   test('the recipe for HTTP tasks starts the second task once, even after a retry', async (t) => {
     const { url, output } = await reader.start(t, 'chain-http.mjs');
     const call = () => fetch(`${url}/export`, { method: 'POST', headers: { 'webhook-id': '8-1' } });
@@ -174,18 +284,13 @@ describe('the recipes in the docs', () => {
   });
 
   test('the payment recipe retries ten declined cards exactly once per day', async (t) => {
-    const clock = movableClock();
-    const fakeClockNode = await startNode({ clock });
-    t.after(fakeClockNode.stop);
-    const secondReader = await createDocsReader({ nodeUrl: fakeClockNode.url, tarball });
-    t.after(secondReader.remove);
-    await secondReader.run('npm install express');
-    const { url, output } = await secondReader.start(t, 'payments.mjs');
+    const { clock, client, ownReader } = await startWithClock(t);
+    const { url, output } = await ownReader.start(t, 'payments.mjs');
     const orders = Array.from({ length: 10 }, (_, at) => at);
     for (const order of orders) await post(`${url}/orders/${order}`, { card: 'refused' });
     await clock.advance('168h');
     for (const order of orders) {
-      const [run, ...others] = await Array.fromAsync(fakeClockNode.client.executions({ key: `payment-${order}` }));
+      const [run, ...others] = await Array.fromAsync(client.executions({ key: `payment-${order}` }));
       const startedMs = run?.attempts.map(({ started_at }) => Date.parse(started_at ?? '')) ?? [];
       const delaysMs = startedMs.slice(1).map((ms, at) => ms - (startedMs[at] ?? 0));
       assert.deepEqual(delaysMs, Array(6).fill(DAY_MS), output());

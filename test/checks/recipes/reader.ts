@@ -18,12 +18,14 @@ import { cleanEnvironment } from '../clean-environment.ts';
  */
 export interface DocsReader {
   readonly folder: string;
+  /** The port that replaces 9000. */
+  readonly port: number;
   /** Saves a program from the docs under its name. `ports` replaces the ports of other servers that it uses. */
   save(name: string, ports?: Ports): void;
   /** Saves a program, starts it, and waits until it listens. */
   start(t: TestContext, name: string, environment?: Readonly<Record<string, string>>): Promise<StartedProgram>;
   /** Saves and starts a program that does not listen on a port. */
-  startWithoutPort(t: TestContext, name: string): Omit<StartedProgram, 'url'>;
+  startWithoutPort(t: TestContext, name: string, ports?: Ports): Omit<StartedProgram, 'url'>;
   /** Runs the command block that starts with `firstWords`, and returns its output. */
   run(firstWords: string): Promise<string>;
   /** Saves a program and runs it to completion. */
@@ -129,13 +131,14 @@ export async function createDocsReader({ nodeUrl, tarball, stubs = {} }: DocsRea
 
   return {
     folder,
+    port,
     save,
     start(t, name, more) {
       save(name);
       return waitForListening(t, launch(process.execPath, [name], more));
     },
-    startWithoutPort(t, name) {
-      save(name);
+    startWithoutPort(t, name, ports) {
+      save(name, ports);
       return manage(t, launch(process.execPath, [name]));
     },
     run(firstWords) {
