@@ -11,7 +11,7 @@ type App struct {
 	name       string
 	executors  map[string]func(Run, envelope) (encodedResult, error) // By job name. Nil for a job without a handler.
 	schedules  map[string]NewTask                                    // By task key.
-	settings   map[string]JobOptions                                 // By job name. The options that workers declare for notifications.
+	settings   map[string]JobOptions                                 // By job name. The options that workers declare in their polls.
 	mutex      sync.Mutex
 	lastCalls  map[string]*turn // By task key.
 	recorded   []*recordedJob   // Nil unless the app is recording.

@@ -91,6 +91,35 @@ func TestNotificationRunsTheJobThatItsURLNames(t *testing.T) {
 	equal(t, errors.Is(err, ErrGiveUp), true)
 }
 
+func TestJobWithoutHandlerTakesTheSettingsOfItsWorker(t *testing.T) {
+	job := must(Define[None](NewApp(nodes, "declared"), "refund", nil, nil).Enqueue(ctx, None{}, nil))
+	app, attempts := NewApp(nodes, "declared"), make(chan int, 16)
+	refund := func(_ context.Context, job *Job[None]) error {
+		attempts <- job.Attempt
+		if job.Attempt > 1 {
+			return nil
+		}
+		return errors.New("the bank is down")
+	}
+	Define(app, "refund", refund, &JobOptions{Delivery: "at_most_once", Priority: 1, Tags: []string{"own"}})
+	startApp(t, app)
+	_, err := job.Result(ctx)
+	var own JobOptions
+	must(0, nodes.Call(ctx, "GET", taskPath(job.ID), nil, &own, true))
+	equal(t, []any{err != nil, len(attempts), own.Delivery, own.Priority, len(own.Tags)}, []any{true, 1, "at_most_once", 1, 0})
+}
+
+func TestWorkerDeclares200JobsWithSettings(t *testing.T) {
+	app, handler := NewApp(nodes, "many"), func(context.Context, *Job[None]) error { return nil }
+	Define(app, "a-plain", handler, &JobOptions{Tags: []string{"own"}})
+	for number := 100; number < 300; number++ {
+		Define(app, fmt.Sprint("job-", number), handler, &JobOptions{Priority: 1})
+	}
+	Define(app, "refund", handler, &JobOptions{Delivery: "at_most_once"})
+	declared := app.declareSettings()
+	equal(t, []any{len(declared), declared["refund"].Delivery, declared["job-298"].Priority}, []any{200, "at_most_once", 1})
+}
+
 func TestJobWhoseDeadLetterWasDiscardedHasFailed(t *testing.T) {
 	app := NewApp(nodes, "discarded")
 	charge := Define(app, "charge", func(context.Context, *Job[None]) error { return ErrGiveUp }, nil)

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
+	"sort"
 	"strings"
 	"time"
 )
@@ -42,7 +44,34 @@ func (a *App) Work(ctx context.Context, options *WorkOptions) error {
 			declared = append(declared, name)
 		}
 	}
-	return a.client.work(ctx, worker, declared, a.settings, a.execute)
+	return a.client.work(ctx, worker, declared, a.declareSettings(), a.execute)
+}
+
+// A node accepts the settings of this many jobs in a poll.
+const declaringJobsMax = 200
+
+// declareSettings returns the settings that a worker declares, for the jobs that are enqueued without their definition.
+func (a *App) declareSettings() map[string]JobOptions {
+	if len(a.settings) <= declaringJobsMax {
+		return a.settings
+	}
+	var first, others []string
+	for name, options := range a.settings {
+		if options.Delivery == "at_most_once" { // A repeated attempt does the most harm.
+			first = append(first, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	sort.Strings(first)
+	sort.Strings(others)
+	names, declared := append(first, others...), map[string]JobOptions{}
+	for _, name := range names[:declaringJobsMax] {
+		declared[name] = a.settings[name]
+	}
+	omitted := strings.Join(names[declaringJobsMax:], ", ")
+	log.Printf("xcron: a worker declares the settings of at most %d jobs, so these get theirs only from an SDK call: %s", declaringJobsMax, omitted)
+	return declared
 }
 
 // registerOrReport registers the schedules, and returns those that must wait for the quota.

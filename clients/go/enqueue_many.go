@@ -173,10 +173,14 @@ func (j *JobType[T, R]) sendRequest(ctx context.Context, entries []*batchEntry[R
 		writes[entry.options.orderKey()] = lastWrite{sentAt: sentAt}
 	}
 	var resp struct{ Items []jobReceipt }
-	req := request{method: "POST", path: "/jobs", body: map[string]any{"jobs": jobs}, repeatable: true}
+	req := request{method: "POST", path: "/jobs", body: map[string]any{"jobs": jobs}, header: http.Header{}, repeatable: true}
 	// A node remembers a generated id for ten minutes, and the retries of a job can take twice the timeout.
 	if j.app.client.Timeout <= 4*time.Minute {
-		req.header = http.Header{"Xcron-Generated-Ids": {"true"}}
+		req.header.Set("Xcron-Generated-Ids", "true")
+	}
+	// The program that has the handler also has the definition.
+	if !j.isRemote {
+		req.header.Set("Xcron-Jobs-Defined", "true")
 	}
 	if _, err := j.app.client.send(ctx, req, &resp); err != nil {
 		return nil, err

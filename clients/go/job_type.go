@@ -79,8 +79,10 @@ func DefineWithResult[T, R any](app *App, name string, handler func(context.Cont
 	if handler == nil {
 		return j
 	}
-	if j.options.Retry != nil || j.options.Timeout != "" {
-		app.settings[name] = JobOptions{Retry: j.options.Retry, Timeout: j.options.Timeout}
+	declared := j.options
+	declared.Tags, declared.OnFailure, declared.OnSuccess = nil, nil, nil
+	if !reflect.ValueOf(declared).IsZero() {
+		app.settings[name] = declared
 	}
 	app.executors[name] = func(run Run, body envelope) (encodedResult, error) {
 		data, err := j.decode(body.Data, nil)

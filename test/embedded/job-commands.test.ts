@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { defineJob, NonRetryableError } from '../../src/client/client.ts';
+import { defineJob, type JobRun, NonRetryableError } from '../../src/client/client.ts';
 import { startNode } from '../../src/embedded/embedded.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { DISTANT_CRON } from '../harness/schedules.ts';
@@ -44,6 +44,63 @@ test('job pause and resume address a type or an app in one namespace, and job li
   assert.match((await xcron('job list shop')).out, /^shop:mail +paused /m);
   await xcron('job resume shop');
   assert.match((await xcron('job list shop')).out, /^shop:mail +active /m);
+});
+
+test('an at_most_once job from job enqueue starts once, although no worker was connected', async (t) => {
+  const { client, xcron } = await start(t);
+  const [id = ''] = /\d+/.exec((await xcron('job enqueue shop:refund --data 7')).out) ?? [];
+  const { id: rawId } = await client.enqueue({ app: 'shop', job: 'refund', data: 8 });
+  // This definition is complete, so the worker's does not apply.
+  const { id: definedId } = await client.app('shop', { refund: defineJob('refund', { run() {} }) }).refund.enqueue();
+  const started: number[] = [];
+  const refund = defineJob('refund', {
+    delivery: 'at_most_once',
+    run({ data }: JobRun<number | undefined>) {
+      if (data === undefined) return;
+      started.push(data);
+      throw new Error('the bank is down');
+    },
+  });
+  await client.app('shop', { refund }).work({ onError() {} });
+  const read = () => Promise.all([id, rawId, definedId].map((one) => client.get(one)));
+  await until(
+    async () => started.length > 2 || (await read()).every((task) => task?.finished_at != null),
+    () => `the jobs have not ended after the starts ${started}`,
+  );
+  assert.deepEqual(started.toSorted(), [7, 8]);
+  assert.deepEqual(
+    (await read()).map((task) => task?.delivery),
+    ['at_most_once', 'at_most_once', 'at_least_once'],
+  );
+  assert.match((await xcron('job enqueue shop:refund --delay 1h --url http://127.0.0.1:9/')).err, /default settings/);
+});
+
+test('the body of a manual run of a job must wrap its payload', async (t) => {
+  const { client, xcron } = await start(t);
+  const { id } = await client.enqueue({ app: 'shop', job: 'mail', delay: '1h' });
+  const others = [
+    '{"job":"other","data":1}',
+    '{"job":"mail","date":1}',
+    '{"data":1}',
+    '{"to":"ada"}',
+    'null',
+    '[]',
+    'ada',
+  ];
+  for (const body of others)
+    assert.match((await xcron(`task run ${id} --body ${body}`)).err, /must be {"job": "mail", "data": PAYLOAD}/, body);
+  assert.equal((await client.get(id))?.run_count, 0);
+  assert.equal((await xcron(`task run ${id} --body {"job":"mail","data":{"to":"ada"}}`)).code, 0);
+  const received = Promise.withResolvers();
+  await client.app('shop', { mail: defineJob('mail', { run: ({ data }) => received.resolve(data) }) }).work();
+  assert.deepEqual(await received.promise, { to: 'ada' });
+
+  const plain = await client.create({
+    name: 'own:mail',
+    schedule: DISTANT_CRON,
+    callback: { url: 'xcron://own/mail' },
+  });
+  assert.equal((await xcron(`task run ${plain.id} --body {"to":"ada"}`)).code, 0);
 });
 
 test('job enqueue --wait prints the result or the error, and job retry retries the dead letter', async (t) => {

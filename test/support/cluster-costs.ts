@@ -211,7 +211,9 @@ async function measureWorkload(
     const rules = { validateUrl: () => null };
     const context = { node, clock, requestContext: by, defaults: { timezone: 'UTC' }, rules };
     const text = JSON.stringify(body);
-    const request = { params: {}, query: {}, headers: {}, json: { value: JSON.parse(text), text } };
+    // An SDK sends this header with its jobs.
+    const headers = { 'xcron-jobs-defined': 'true' };
+    const request = { params: {}, query: {}, headers, json: { value: JSON.parse(text), text } };
     const response = await advanceWhile(Promise.resolve(route.handle(request, context as unknown as ApiContext)));
     if (!('body' in response) || String(response.body).includes('"error"'))
       throw new Error(`${route.path} failed: ${JSON.stringify(response)}`);

@@ -15,11 +15,13 @@ from functools import partial
 from typing import Any, Protocol, TypedDict, TypeVar, overload
 
 from ._client import Client
+from ._error_reporting import _log
 from ._errors import NonRetryableError, XcronError, _has_schedule_ended
 from ._event_loop import _await_inline, _resolve
 from ._job import Job, _Data, _JobSettings, _log_warnings, _Return
 from ._job_links import _check_upstream_jobs, _sort_upstream_first
 from ._key_order import _KeyOrder
+from ._options import _DECLARED_FIELDS
 from ._poll import _BATCH_MAX
 from ._result import _encode_result, _reject_failed_response
 from ._run import Run, _current_run, _parse_envelope
@@ -29,7 +31,7 @@ from ._worker import Receiver
 if typing.TYPE_CHECKING:
     from typing_extensions import Unpack
 
-_DECLARING_JOBS_MAX = 200  # With more jobs, their names and settings might not fit into a poll.
+_DECLARING_JOBS_MAX = 200  # A node accepts the settings of this many jobs in a poll.
 
 _Middleware = TypeVar("_Middleware", bound="Callable[[Run], Iterator[object] | AbstractContextManager[object]]")
 
@@ -180,6 +182,20 @@ class App:
             return stack.pop_all()
 
 
+def _declare_settings(app: App) -> dict[str, dict[str, Any]]:
+    """Returns the settings that a worker declares, for the jobs that are enqueued without their definition."""
+    declared = [
+        (name, own)
+        for name, job in app._jobs.items()
+        if (own := {field: value for field, value in job._settings.items() if field in _DECLARED_FIELDS})
+    ]
+    declared.sort(key=lambda one: one[1].get("delivery") != "at_most_once")  # A repeated attempt does the most harm.
+    if omitted := [name for name, _ in declared[_DECLARING_JOBS_MAX:]]:
+        message = "a worker declares the settings of at most %d jobs, so these get theirs only from an SDK call: %s"
+        _log.warning(message, _DECLARING_JOBS_MAX, ", ".join(omitted))
+    return dict(declared[:_DECLARING_JOBS_MAX])
+
+
 class _AppWorker(Receiver):
     def __init__(self, app: App, *, sync: bool = True, **options: Any) -> None:
         super().__init__(app.name, self._run_job, url=app.client._nodes, namespace=app.client._namespace, **options)
@@ -191,11 +207,7 @@ class _AppWorker(Receiver):
         self._schedules = app._list_schedules() if sync else []
         if len(app._jobs) <= _BATCH_MAX:  # Otherwise the worker gets all job types.
             self._description["jobs"] = list(app._jobs)
-        # No SDK enqueues the notifications that name a job, so the node learns their settings here.
-        self._description["job_settings"] = {}
-        for name, job in app._jobs.items() if len(app._jobs) <= _DECLARING_JOBS_MAX else ():
-            if own := {field: job._settings[field] for field in ("retry", "timeout") if job._settings.get(field)}:
-                self._description["job_settings"][name] = own
+        self._description["job_settings"] = _declare_settings(app)
 
     def start(self) -> None:
         over_quota: set[str] = set()

@@ -29,6 +29,7 @@ class _Entry:
     state: _KeyState | None
     kind: bytes | None  # The options, if the first payload wins. Only calls of one kind are merged.
     is_droppable: bool  # It changes no existing job, so it cannot undo another call.
+    is_defined: bool  # Its options are the whole definition, so it needs no settings from a worker.
     outcome: EnqueuedJob | XcronError | None = None
 
     def merge(self) -> bool:
@@ -114,6 +115,8 @@ def _send_request(client: Client, entries: Sequence[_Entry]) -> dict[_Entry, Xcr
     """Returns the entries to send again, with their errors."""
     body = b'{"jobs":[%b]}' % b",".join(entry.content for entry in entries)
     headers = {"xcron-generated-ids": "true"} if client._timeout <= _BRIEF_CALL_SECONDS_MAX else {}
+    if all(entry.is_defined for entry in entries):
+        headers["xcron-jobs-defined"] = "true"
     receipts = client.call("POST", f"{client._root}/jobs", body, repeatable=True, headers=headers)["items"]
     if len(receipts) != len(entries):
         raise XcronError(f"the response has {len(receipts)} results for {len(entries)} jobs")

@@ -282,7 +282,8 @@ class Job(_JobType, Generic[_Data, _Return]):
             problem = {"code": "body_too_large", "status": 413}
             raise XcronError(f"the job {self.name} exceeds {_JOB_BYTES_MAX} bytes", problem, was_sent=False)
         state = self._app._key_order.state(self.name, key) if key else None
-        return _Entry(key, content, called_at or time.monotonic(), state, kind, is_keep or "key" not in job)
+        called_at = called_at or time.monotonic()
+        return _Entry(key, content, called_at, state, kind, is_keep or "key" not in job, is_defined=not self._is_stub)
 
     @cached_property
     def _payload_type(self) -> Any:

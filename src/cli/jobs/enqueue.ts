@@ -44,6 +44,10 @@ export async function enqueueJob(job: string, options: EnqueueOptions, context: 
     terminal.err(`xcron: ${escapeControlCharacters(error?.detail ?? '')}`);
     return EXIT_CODES.refused;
   }
+  if (url !== undefined)
+    terminal.err(
+      'xcron: with --url, the job gets the default settings. To use its definition, give that the schedule @manual, and use "xcron task run"',
+    );
   const summary = `job ${escapeControlCharacters(id)} enqueued`;
   if (options.wait === true) {
     terminal.err(`${summary}; waiting for its result`);

@@ -26,7 +26,7 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
     .option('--group <GROUP>', 'the group of the job, such as a customer')
     .option(
       '--group-concurrency <N>',
-      "how many jobs of this type and group may run at a time; the limit in the job's definition does not apply",
+      "how many jobs of this type and group may run at a time, instead of the limit in the job's definition",
     )
     .option('--delay <TIME>', 'run the job after this time, such as 10m')
     .option('--url <URL>', 'send the job to this endpoint instead of a worker')

@@ -17,6 +17,8 @@ export interface CreateRequest {
   readonly idempotencyKey: string;
   /** The caller has chosen the `request_id` of this job, so it must last a day. */
   readonly hasOwnId?: boolean;
+  /** The options of this job are its whole definition, so it needs no settings from a worker. */
+  readonly isDefined?: boolean;
 }
 
 interface PendingCreate<Created> extends CreateRequest {
@@ -106,7 +108,8 @@ export function createJobSender(
   async function post(jobs: readonly CreateRequest[], options?: JobCallOptions): Promise<ItemResult<JobReceipt>[]> {
     const text = `{"jobs":[${jobs.map((one) => one.text).join()}]}`;
     const isBrief = (options?.timeoutMs ?? timeoutMs) <= BRIEF_CALL_MS_MAX && !jobs.some(({ hasOwnId }) => hasOwnId);
-    const headers = isBrief ? { 'xcron-generated-ids': 'true' } : undefined;
+    const headers: Record<string, string> = isBrief ? { 'xcron-generated-ids': 'true' } : {};
+    if (jobs.every(({ isDefined }) => isDefined)) headers['xcron-jobs-defined'] = 'true';
     try {
       const response = await call({ method: 'POST', path, text, headers, isIdempotent: true, isDirect: true }, options);
       return listItems<JobReceipt>(response).map((item) => (item.error ? { error: item.error } : { created: item }));

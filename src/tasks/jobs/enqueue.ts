@@ -17,7 +17,7 @@ import { FINISHED_TASK_RETENTION_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { effectiveNowMs } from '../occurrences/plan-due-time.ts';
 import { isUnsent } from '../runs/preclaim.ts';
-import type { ClaimedInstant, KeyMemory, Task } from '../task.ts';
+import type { ClaimedInstant, KeyMemory, Task, TaskDefinition } from '../task.ts';
 import { getNamedInstantMs } from './job-type.ts';
 
 /**
@@ -158,12 +158,24 @@ function planChange(
   schedule: Schedule = task.definition.schedule,
   memory: KeyMemory = task.memory ?? {},
 ): EnqueuePlan {
-  const changed = changedFields(
-    task.definition,
-    buildDefinition(resolveUpsertedTimeout(draft, task.definition, featureLevel), schedule),
-  );
+  const { definition } = task;
+  const wanted = buildDefinition(resolveUpsertedTimeout(draft, definition, featureLevel), schedule, featureLevel);
+  const kept = listKeptSettings(task, wanted);
+  const changed = changedFields(definition, wanted).filter((field) => !kept.includes(field));
+  if (wanted.givenSettings?.join() !== definition.givenSettings?.join()) changed.push('givenSettings');
   if (changed.length === 0) return { kind: 'unchanged', task };
   return { kind: 'change', task, changes: pickChanges(changed, draft), memory };
+}
+
+/**
+ * A call without the definition resets the settings until the next claim. An attempt can fail before that, so its run
+ * keeps those that forbid a repetition. A run that the call replaces is not retried (J4).
+ */
+function listKeptSettings({ definition, openRuns, nextAtMs }: Task, wanted: TaskDefinition): readonly string[] {
+  const { givenSettings, schedule } = wanted;
+  if (givenSettings === undefined || definition.givenSettings !== undefined || openRuns.length === 0) return [];
+  const isReplaced = schedule.kind === 'once' && (nextAtMs !== null || schedule !== definition.schedule);
+  return (isReplaced ? ['delivery'] : ['delivery', 'retry']).filter((member) => !givenSettings.includes(member));
 }
 
 const getInstantMs = ({ definition: { schedule } }: Task): number | null =>

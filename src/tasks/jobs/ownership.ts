@@ -27,12 +27,12 @@ export const isRunningFormerPayload = (task: Task, run: Execution): boolean =>
   (run.state === 'attempting' || run.state === 'running') &&
   callbackAtLastAttempt(task, run)?.body !== task.definition.callback.body;
 
-/** Whether the task has at most been paused and resumed since this version. Each version adds one record. */
+/** Whether the task has at most been paused, resumed and given its settings since this version. Each adds a record. */
 export function isOwnedSince(task: Task, version: number): boolean {
-  const lastUpdate = task.records.findLastIndex(({ type }) => type === 'TaskUpdated');
+  const lastUpdate = task.records.findLastIndex(({ type, by }) => type === 'TaskUpdated' && by !== 'schedule');
   const later = task.records.slice(lastUpdate + 1);
-  const pausesAndResumes = later.filter(({ type }) => type === 'TaskPaused' || type === 'TaskResumed').length;
-  return version <= task.version && version >= task.version - pausesAndResumes;
+  const changes = later.filter(({ type }) => ['TaskPaused', 'TaskResumed', 'TaskUpdated'].includes(type)).length;
+  return version <= task.version && version >= task.version - changes;
 }
 
 /** Whether the newest job of a key waits behind an earlier run. */

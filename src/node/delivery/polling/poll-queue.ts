@@ -3,7 +3,7 @@ import { SetMap } from '../../../lib/collections/set-map.ts';
 import { YoungGenerationMap } from '../../../lib/collections/young-map.ts';
 import { splitReceiverName } from '../../../tasks/callbacks/receiver.ts';
 import type { AttemptRef } from '../../../tasks/evolve/event.ts';
-import type { JobSettings } from '../../../tasks/notifications/job-settings.ts';
+import type { JobSettings } from '../../../tasks/jobs/job-settings.ts';
 import { stallGraceUntilMs } from '../../../tasks/runs/lease.ts';
 import type { Callback, TaskId } from '../../../tasks/task.ts';
 import type { ConnectedWorkers } from '../../rpc/messages.ts';

@@ -1,5 +1,5 @@
 import { SetMap } from '../../../lib/collections/set-map.ts';
-import type { JobSettings } from '../../../tasks/notifications/job-settings.ts';
+import type { JobSettings } from '../../../tasks/jobs/job-settings.ts';
 
 /** The workers of one name that declare the same job types. A name usually has one group, and two during a deploy. */
 export interface WorkerGroup {
@@ -45,8 +45,10 @@ export class WorkerGroups {
   }
 
   settingsOf(jobType: string): JobSettings | undefined {
-    const declared = [...this.#byJobType.get(jobType)].flatMap(({ jobSettings = [] }) => jobSettings);
-    return declared.findLast(({ job }) => job === jobType);
+    let settings = this.#groups.get(undefined)?.jobSettings?.find(({ job }) => job === jobType);
+    for (const { jobSettings } of this.#byJobType.get(jobType))
+      settings = jobSettings?.find(({ job }) => job === jobType) ?? settings;
+    return settings;
   }
 
   /** Counts the unreserved slots of the workers that cannot run this job type. */

@@ -84,6 +84,7 @@ const OPTIONAL_FIELDS: ReadonlyMap<string, Validator> = new Map([
   ['hasJobRetention', (value) => value === true],
   ['hasTaskUrl', (value) => value === true],
   ['urlSetting', (value) => value === 'failure' || value === 'target' || value === 'problem'],
+  ['givenSettings', (value) => Array.isArray(value) && value.every(isText)],
   ...TASK_FIELD_ENTRIES.flatMap(([, { member, position, isValidStored }]) =>
     typeof position === 'number' ? [[member, isValidStored] as const] : [],
   ),

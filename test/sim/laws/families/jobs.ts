@@ -1,10 +1,13 @@
 /**
- * The law of jobs. A worker polls for its runs, whereas xcron sends a callback. The two take different paths through the
+ * The laws of jobs. A worker polls for its runs, whereas xcron sends a callback. The two take different paths through the
  * scheduler, but the task's policies must select the same runs at the same times, with the same alerts.
  */
+import assert from 'node:assert/strict';
+import { DECLARED_SETTINGS } from '../../../../src/tasks/jobs/job-settings.ts';
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts } from '../facts.ts';
-import type { Law } from '../law.ts';
+import { assertAccepted, type Law } from '../law.ts';
+import type { Variation } from '../play.ts';
 import {
   hasStep,
   type Scenario,
@@ -15,6 +18,7 @@ import {
   withWideLimits,
 } from '../scenario.ts';
 import type { Behaviour } from '../world/targets.ts';
+import { APP } from '../world/worker.ts';
 
 /** The fields that only jobs have, or only callbacks. A job's `name` is its type. */
 const UNSHARED_FIELDS = [
@@ -64,4 +68,40 @@ const jobLikeCallback: Law = {
   },
 };
 
-export const JOB_LAWS = { 'job-like-callback': jobLikeCallback };
+/** Enqueues the task as a recurring job, and then gives it its key and the fields that a call cannot have. */
+function enqueueWithSettings(from: 'call' | 'worker'): Variation {
+  return {
+    async write(play, method, path, body = {}) {
+      if (method !== 'PUT' || !path.startsWith('/v1/tasks/')) return play.ask(method, path, body);
+      const { schedule, callback: _, ...fields } = body as Readonly<Record<string, unknown>>;
+      const isSetting = ([name]: readonly [string, unknown]): boolean => name in DECLARED_SETTINGS;
+      const settings = Object.fromEntries(Object.entries(fields).filter(isSetting));
+      const others = Object.fromEntries(Object.entries(fields).filter((field) => !isSetting(field)));
+      const worker = play.world.worker ?? assert.fail('the world has no worker');
+      if (from === 'worker') worker.jobSettings = { a: settings };
+      // A poll that is already open has not declared them.
+      await play.ask('POST', `/v1/receivers/${APP}/poll`, { id: 'declaration', job_settings: worker.jobSettings });
+      const job = { app: APP, job: 'a', key: 'a', cron: schedule, options: from === 'call' ? settings : {} };
+      assertAccepted(await play.ask('POST', '/v1/jobs', { jobs: [job] }), 'the job');
+      return play.ask('PATCH', `/v1/tasks/key:${APP}:a:a`, { overlap: 'allow', ...others, key: 'a' });
+    },
+  };
+}
+
+/** A job behaves the same whether its call names its settings, or its worker declares them. */
+const declaredLikeGiven: Law = {
+  // An edit or a new call replaces the settings that a worker declares, and after a start no worker is connected.
+  narrow: (scenario) => ({
+    ...withoutSteps(withoutFields(scenario, 'name'), 'put', 'patch', 'downtime'),
+    a: { ...withoutFields(scenario, 'name').a, isJob: true },
+    b: null,
+  }),
+  async check(trial) {
+    assertSameFacts(
+      await trial.observe(enqueueWithSettings('call')),
+      await trial.observe(enqueueWithSettings('worker')),
+    );
+  },
+};
+
+export const JOB_LAWS = { 'job-like-callback': jobLikeCallback, 'declared-like-given': declaredLikeGiven };

@@ -18,6 +18,8 @@ const JOB_DURATION_MAX_MS = 17_000;
 type PollResponse = ResponseOf<'pollReceiver'>;
 
 export class Worker {
+  /** What the worker declares, by job type. */
+  jobSettings: Readonly<Record<string, object>> | undefined;
   readonly #host: TargetHost;
   readonly #targets: Targets;
   #polls = 0;
@@ -39,7 +41,7 @@ export class Worker {
 
   async #offerSlots(disconnected: AbortSignal): Promise<void> {
     while (!disconnected.aborted) {
-      const reply = await this.#poll(OFFER);
+      const reply = await this.#poll({ ...OFFER, job_settings: this.jobSettings });
       if (reply === null || disconnected.aborted) return;
       assert.equal(reply.status, 200, reply.text);
       for (const job of (reply.json as PollResponse).jobs) this.#run(job);

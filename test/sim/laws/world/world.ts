@@ -55,7 +55,7 @@ export class World implements TargetHost {
   readonly startsMs: number[] = [];
   readonly targets = new Targets(this);
   readonly #httpTargets = new HttpTargets(this, this.targets);
-  readonly #worker: Worker | null;
+  readonly worker: Worker | null;
   readonly #namespace: string | undefined;
   readonly #cluster: MemoryCluster;
   #server: TestServer | null = null;
@@ -65,7 +65,7 @@ export class World implements TargetHost {
 
   constructor({ startMs, hasWorker, namespace }: WorldOptions) {
     this.clock = new VirtualClock(startMs);
-    this.#worker = hasWorker ? new Worker(this, this.targets) : null;
+    this.worker = hasWorker ? new Worker(this, this.targets) : null;
     this.#namespace = namespace;
     this.#cluster = startMemoryCluster([NODE_ID], this.clock, DEFAULT_LOOK_AHEAD_MS, undefined, undefined, {
       // Two worlds must agree on every backoff, however many numbers each has drawn.
@@ -95,7 +95,7 @@ export class World implements TargetHost {
     while (this.#cluster.leader() === undefined) await this.#step();
     this.#server = createTestServer({ node, clock: this.clock, token: null });
     await this.ask('GET', '/livez');
-    this.#worker?.connect();
+    this.worker?.connect();
   }
 
   /** Kills the node, which keeps its disk. */
@@ -105,7 +105,7 @@ export class World implements TargetHost {
     this.#member?.kill();
     this.#server = null;
     this.#httpTargets.disconnect();
-    this.#worker?.disconnect();
+    this.worker?.disconnect();
   }
 
   async hasAttemptInFlight(): Promise<boolean> {

@@ -74,6 +74,14 @@ const GENERATED_IDS_HEADER: HeaderParameter = {
   form: { pattern: '^(true|false)$' },
 };
 
+/** A header rather than a field of the item, because a node of the previous release refuses an unknown field. */
+const DEFINED_HEADER: HeaderParameter = {
+  name: 'Xcron-Jobs-Defined',
+  description:
+    '`true` if the `options` of each job are its whole definition. Otherwise a job takes the settings that it omits from the `job_settings` of its workers.',
+  form: { pattern: '^(true|false)$' },
+};
+
 type Receipt = Omit<Static<typeof resultSchema>, 'error'>;
 type BatchedCreation = CreateTask & { readonly deduplicationId?: never };
 
@@ -85,7 +93,7 @@ export const enqueueJobsRoute = defineRoute({
   isBulk: true,
   hasSmallResponse: true,
   body: jobsBody,
-  headers: [GENERATED_IDS_HEADER, TRACEPARENT_HEADER, TRACESTATE_HEADER],
+  headers: [GENERATED_IDS_HEADER, DEFINED_HEADER, TRACEPARENT_HEADER, TRACESTATE_HEADER],
   success: {
     status: 200,
     description:
@@ -95,13 +103,16 @@ export const enqueueJobsRoute = defineRoute({
   errors: ['outcome_unknown'],
   async handle({ json, headers, params: { namespace } }, context) {
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
-    const { 'xcron-generated-ids': areGenerated = 'false' } = headers;
+    const { 'xcron-generated-ids': areGenerated = 'false', 'xcron-jobs-defined': areDefined = 'false' } = headers;
     if (areGenerated !== 'true' && areGenerated !== 'false')
       return apiError('validation_failed', `${GENERATED_IDS_HEADER.name} must be true or false`);
+    if (areDefined !== 'true' && areDefined !== 'false')
+      return apiError('validation_failed', `${DEFINED_HEADER.name} must be true or false`);
     const inherited = { ...parseTraceHeaders(headers), ...(namespace === undefined ? {} : { namespace }) };
     const texts = extractRawJsonItems(json.text, ['jobs']);
     const parseJob = createJobParser((task) => parseWriteCommand(task, context, {}), {
       hasGeneratedIds: areGenerated === 'true',
+      areDefined: areDefined === 'true',
       inherited,
       cache: getDraftCache(context),
     });
