@@ -3,6 +3,7 @@
  * scheduler, but the task's policies must select the same runs at the same times, with the same alerts.
  */
 import assert from 'node:assert/strict';
+import fc from 'fast-check';
 import { DECLARED_SETTINGS } from '../../../../src/tasks/jobs/job-settings.ts';
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts } from '../facts.ts';
@@ -69,13 +70,13 @@ const jobLikeCallback: Law = {
 };
 
 /** Enqueues the task as a recurring job, and then gives it its key and the fields that a call cannot have. */
-function enqueueWithSettings(from: 'call' | 'worker'): Variation {
+function enqueueWithSettings(from: 'call' | 'worker', chosen: object): Variation {
   return {
     async write(play, method, path, body = {}) {
       if (method !== 'PUT' || !path.startsWith('/v1/tasks/')) return play.ask(method, path, body);
       const { schedule, callback: _, ...fields } = body as Readonly<Record<string, unknown>>;
       const isSetting = ([name]: readonly [string, unknown]): boolean => name in DECLARED_SETTINGS;
-      const settings = Object.fromEntries(Object.entries(fields).filter(isSetting));
+      const settings = { ...Object.fromEntries(Object.entries(fields).filter(isSetting)), ...chosen };
       const others = Object.fromEntries(Object.entries(fields).filter((field) => !isSetting(field)));
       const worker = play.world.worker ?? assert.fail('the world has no worker');
       if (from === 'worker') worker.jobSettings = { a: settings };
@@ -83,24 +84,29 @@ function enqueueWithSettings(from: 'call' | 'worker'): Variation {
       await play.ask('POST', `/v1/receivers/${APP}/poll`, { id: 'declaration', job_settings: worker.jobSettings });
       const job = { app: APP, job: 'a', key: 'a', cron: schedule, options: from === 'call' ? settings : {} };
       assertAccepted(await play.ask('POST', '/v1/jobs', { jobs: [job] }), 'the job');
-      return play.ask('PATCH', `/v1/tasks/key:${APP}:a:a`, { overlap: 'allow', ...others, key: 'a' });
+      const reply = await play.ask('PATCH', `/v1/tasks/key:${APP}:a:a`, { overlap: 'allow', ...others, key: 'a' });
+      assertAccepted(reply, 'the edit');
+      return reply;
     },
   };
 }
 
 /** A job behaves the same whether its call names its settings, or its worker declares them. */
-const declaredLikeGiven: Law = {
-  // An edit or a new call replaces the settings that a worker declares, and after a start no worker is connected.
-  narrow: (scenario) => ({
-    ...withoutSteps(withoutFields(scenario, 'name'), 'put', 'patch', 'downtime'),
-    a: { ...withoutFields(scenario, 'name').a, isJob: true },
-    b: null,
-  }),
-  async check(trial) {
-    assertSameFacts(
-      await trial.observe(enqueueWithSettings('call')),
-      await trial.observe(enqueueWithSettings('worker')),
-    );
+const declaredLikeGiven: Law<object> = {
+  // Few scenarios have a setting that matters, so each case adds one, and a failure that shows it.
+  choices: fc.constantFrom<object>(
+    { delivery: 'at_most_once' },
+    { retry: { attempts: 1 } },
+    { retry: { backoff: '1m' } },
+  ),
+  narrow(scenario) {
+    // An edit or a new call replaces the settings that a worker declares, and after a start no worker is connected.
+    const { a, ...rest } = withoutSteps(withoutFields(scenario, 'name'), 'put', 'patch', 'downtime');
+    return { ...rest, a: { ...a, isJob: true, target: a.target === 'succeeds' ? 'fails-once' : a.target }, b: null };
+  },
+  async check(trial, chosen) {
+    const given = await trial.observe(enqueueWithSettings('call', chosen));
+    assertSameFacts(given, await trial.observe(enqueueWithSettings('worker', chosen)));
   },
 };
 
