@@ -72,6 +72,8 @@ type Attempt struct {
 	// The type and the stack of the handler's error.
 	ErrorType  string `json:"error_type,omitempty"`
 	ErrorStack string `json:"error_stack,omitempty"`
+	// The last lines that the handler has logged.
+	Log string `json:"log,omitempty"`
 	// The worker that had a failed attempt. Nil for other attempts.
 	Worker *AttemptWorker `json:"worker,omitempty"`
 }

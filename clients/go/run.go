@@ -25,6 +25,7 @@ type Run struct {
 	method     string
 	ctx        context.Context
 	onProgress func(percent int, message string)
+	log        *jobLog
 }
 
 // Context returns a context that a worker cancels when the handler should stop. It has the values of the worker's context. For

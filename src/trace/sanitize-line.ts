@@ -29,7 +29,7 @@ export function stripEntryData({ index, term, kind }: TracedEntry): TracedEntry 
   return { index, term, kind };
 }
 
-const HIDDEN_MEMBERS = ['reportKey', 'recordedResponse', 'excerpt', 'errorStack', 'output'];
+const HIDDEN_MEMBERS = ['reportKey', 'recordedResponse', 'excerpt', 'errorStack', 'log', 'output'];
 /** Other entries are not parsed. */
 const MAY_HAVE_SECRET = new RegExp(
   `"(?:${HIDDEN_MEMBERS.join('|')}|word|onFailure|onSuccess)":(?!null)|"headers":\\{"|[?#@]|${NOTIFICATION_TAG}`,

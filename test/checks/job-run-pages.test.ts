@@ -17,7 +17,7 @@ const WORKER = `
   const [, url, app] = process.argv;
   const handlers = {
     returns: ({ data }) => ({ greeted: data.who }),
-    throws() { throw new TypeError('no address', { cause: new RangeError('row 7') }); },
+    throws({ log }) { log('<b>read row 6</b>'); throw new TypeError('no address', { cause: new RangeError('row 7') }); },
     snoozes() { throw new SnoozeError('10m'); },
     hangs: () => new Promise(() => {}),
     reports: (run) => new Promise(() => {
@@ -82,7 +82,7 @@ describe('the task page and the run page of a job', () => {
 
   test('show the error with its cause, and retry and discard the run', async (t) => {
     const { page } = await openJob(t, 'throws');
-    await assertOnBothPages(page, ['failed with TypeError', 'Caused by: RangeError: row 7']);
+    await assertOnBothPages(page, ['failed with TypeError', 'Caused by: RangeError: row 7', '<b>read row 6</b>']);
     await page.goBack();
     await page.getByRole('heading', { name: 'Task details' }).waitFor();
     await press(page, 'Retry');

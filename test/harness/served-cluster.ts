@@ -20,9 +20,10 @@ export async function serveCluster(
   fromMs: number,
   token?: string,
   members: MemberOptions = {},
+  featureLevel?: number,
 ): Promise<ServedCluster> {
   const clock = createManualClock(fromMs);
-  const cluster = startMemoryCluster(names, clock, undefined, undefined, undefined, members);
+  const cluster = startMemoryCluster(names, clock, undefined, featureLevel, undefined, members);
   const servers = new WeakMap<ClusterNode, TestServer>();
   const waitForLeader = async (): Promise<ClusterNode> => {
     for (;;) {

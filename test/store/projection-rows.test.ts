@@ -80,7 +80,15 @@ test('an execution with every optional field survives an encode/decode round tri
   } as const;
   const attempts = [
     ...execution.attempts,
-    { ...unsent, ...polled, withheldCause: 'paused', deferred: 'snoozed', errorType: 'E', errorStack: 'at' } as const,
+    {
+      ...unsent,
+      ...polled,
+      withheldCause: 'paused',
+      deferred: 'snoozed',
+      errorType: 'E',
+      errorStack: 'at',
+      log: 'row',
+    } as const,
   ];
   const deferral = { untilMs: 8, rejectedSinceMs: null };
   const ended: Execution = {

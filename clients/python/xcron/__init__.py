@@ -21,6 +21,7 @@ from ._errors import (
     XcronError,
 )
 from ._job import Job, JobItem
+from ._job_log import JobLogHandler
 from ._notification import Notification
 from ._run import Run, current_run
 from ._types import (
@@ -73,6 +74,7 @@ __all__ = [
     "JobCounts",
     "JobFailedError",
     "JobItem",
+    "JobLogHandler",
     "JobState",
     "JobView",
     "LastRun",

@@ -110,6 +110,13 @@ export async function fetchMissedReasons(
 const formatJobError = ({ result, error_type, error, excerpt }: ReceivedAttempt): string =>
   result === 'succeeded' ? '' : formatErrorMessage(error_type || error || '', excerpt ?? '');
 
+/** Returns null unless the attempt has reported progress, and then failed. */
+export function formatFailedProgress({ result, report }: ReceivedAttempt = {}): string | null {
+  if (report == null || (result !== 'failed' && result !== 'lost')) return null;
+  const percent = report.progress == null ? null : `${Number(report.progress.toFixed(1))}%`;
+  return [percent, report.message].filter(Boolean).join(', ') || null;
+}
+
 /** Returns the payload of a job, and the result or the error of its latest run. `taskText` is the task's JSON. */
 export async function fetchJobRows(
   task: ReceivedTask,
@@ -128,6 +135,7 @@ export async function fetchJobRows(
   return [
     ...payload,
     ...toRows('result', formatCommandResult(result) ?? extractRawJson(runText, ['result'])),
+    ...toRows('last progress', formatFailedProgress(ended)),
     ...(ended === undefined ? [] : toRows('error', ended.error_stack || formatJobError(ended))),
   ];
 }

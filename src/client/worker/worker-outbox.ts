@@ -12,6 +12,8 @@ interface EncodedResult {
   readonly leaseMs: number;
   /** The job's last progress as JSON, unless it has been sent. */
   readonly progress: string | undefined;
+  /** The job's log as JSON, if it has one. */
+  readonly log: string | undefined;
 }
 
 export interface OutboxBatch {
@@ -36,7 +38,7 @@ export class Outbox {
     return this.#results.length;
   }
 
-  addResult(lease: string, leaseMs: number, result: JobResult, tookMs: number, progress?: string): void {
+  addResult(lease: string, leaseMs: number, result: JobResult, tookMs: number, progress?: string, log?: string): void {
     const { status, text, retryAfterMs, output, deferred, interrupted, error } = result;
     const json = JSON.stringify({
       lease,
@@ -50,7 +52,7 @@ export class Outbox {
       interrupted,
       error,
     });
-    this.#results.push({ json, leaseMs, progress });
+    this.#results.push({ json, leaseMs, progress, log });
   }
 
   addReleased(lease: string): void {
@@ -65,8 +67,8 @@ export class Outbox {
   take(): OutboxBatch {
     let count = 0;
     let bytes = 0;
-    for (const { json, progress = '' } of this.#results) {
-      bytes += byteLength(json) + byteLength(progress);
+    for (const { json, progress = '', log = '' } of this.#results) {
+      bytes += byteLength(json) + byteLength(progress + log);
       if (count > 0 && (bytes > RESULTS_BYTES_MAX || count === POLL_ITEMS_MAX)) break;
       count += 1;
     }

@@ -80,3 +80,5 @@ export const SEEN_POLL_IDS_MAX = 20_000;
 
 /** The number of leases whose signature check the leader remembers. */
 export const VERIFIED_LEASES_MAX = 20_000;
+/** The logs of running jobs that the leader holds. That is at least 8,192 full ones. */
+export const TRACKED_LOG_CHARS_MAX = 32 * 1_024 * 1_024;

@@ -21,6 +21,7 @@ import type { ResultHandler } from '../delivery/result-handler.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import { SUBMIT_DEADLINE_MS } from '../rpc/limits.ts';
 import type { Unavailable, UnavailableReason } from '../rpc/outcomes.ts';
+import { sanitizeLog } from './job-log.ts';
 import type { Reader } from './reads/dispatcher.ts';
 import { unavailableOutcome } from './writes/outcomes.ts';
 
@@ -125,6 +126,7 @@ const createRedactorOf = (revealed: ExposedSecrets): Redactor => ({
   // A message is truncated again, because a secret's name can be longer than its value. That may split a surrogate pair.
   message: (original) => redactMessage(original, revealed).slice(0, JOB_MESSAGE_CHARS_MAX).toWellFormed(),
   error: (original) => sanitizeHandlerError(original, revealed),
+  log: (original) => sanitizeLog(original, revealed),
 });
 
 /**
@@ -136,6 +138,7 @@ function addWholeSecrets(redactor: Redactor, possible: ExposedSecrets): Redactor
   return {
     text,
     message: (original) => redactor.message(text(original)),
+    log: (original) => redactor.log(text(original)),
     error: ({ errorType, errorStack }) =>
       redactor.error({
         ...(errorType !== undefined && { errorType: text(errorType) }),
@@ -148,4 +151,5 @@ interface Redactor {
   text(original: string): string;
   message(original: string): string;
   error(original: HandlerError): HandlerError;
+  log(original: string): string;
 }

@@ -689,9 +689,9 @@ export function estimateTaskBytes(task: Task): number {
 
 export function estimateExecutionBytes({ attempts, own, output }: Execution): number {
   let bytes = EXECUTION_BYTES + (own?.body?.length ?? 0) + (output?.length ?? 0);
-  for (const { excerpt, error, errorStack, worker } of attempts) {
+  for (const { excerpt, error, errorStack, log, worker } of attempts) {
     bytes += ATTEMPT_BYTES + (errorStack?.length ?? 0) + (excerpt?.length ?? 0) + (error?.length ?? 0);
-    bytes += worker?.host?.length ?? 0;
+    bytes += (log?.length ?? 0) + (worker?.host?.length ?? 0);
   }
   return bytes;
 }

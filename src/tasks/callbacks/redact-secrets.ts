@@ -113,7 +113,7 @@ export const redactResult = (text: string, exposed: ExposedSecrets): string =>
   redactSecrets(`${text}\n`, exposed).replace(/\n$/, '');
 
 /** A worker writes this where it has shortened a part of its text (docs/worker-protocol.md). */
-const TRUNCATION_MARK = '[truncated]';
+export const TRUNCATION_MARK = '[truncated]';
 /** Every part is searched for every secret. The text ends after this many. */
 const TRUNCATED_PARTS_MAX = 16;
 

@@ -140,6 +140,12 @@ function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
         )}
         {/* Hides the last progress report of a successful job, which would make the job look unfinished. */}
         {attempt.report == null || attempt.result === 'succeeded' ? null : <Report report={attempt.report} />}
+        {attempt.log === undefined ? null : (
+          <details class="excerpt" open>
+            <summary class="small">Log</summary>
+            <ResponseExcerpt text={attempt.log} />
+          </details>
+        )}
         {text === '' ? null : (
           <details class="excerpt" open>
             <summary class="small">{isJob ? 'Error' : formatExcerptTitle(attempt)}</summary>

@@ -97,3 +97,16 @@ test('control characters in the name of an author are escaped', async (t) => {
   const history = await runWithList(t, 'history', toPage([{ run: 1, requested_by: by }]));
   assert.equal(history.err, 'Run 1 was requested by user:\\u{1b}[2J\\nana');
 });
+
+test('task history prints the latest logs and the last progress above the stack, as text', async (t) => {
+  const report = { progress: 100 / 3, message: 'row\n7' };
+  const attempts = [
+    { number: 1, result: 'failed', log: 'a\n\u001b[2Jb\n' },
+    { number: 3, result: 'failed', log: 'c\n', report, error_stack: 'RangeError' },
+  ];
+  const runs = [{ run: 3 }, { run: 2, attempts }, { run: 1, attempts }];
+  assert.deepEqual((await runWithList(t, 'history', toPage(runs))).err.split('\n'), [
+    ...['Run 2, log of attempt 1:', '  a', '  \\u{1b}[2Jb', 'Run 2, log of attempt 3:', '  c'],
+    ...['Run 2, last progress: 33.3%, row\\n7', 'Run 2, RangeError'],
+  ]);
+});

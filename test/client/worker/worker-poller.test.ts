@@ -19,6 +19,7 @@ interface Poll {
   readonly freed?: readonly string[];
   readonly lost?: readonly string[];
   readonly progress?: readonly { readonly lease: string; readonly percent: number; readonly message?: string }[];
+  readonly logs?: readonly { readonly lease: string; readonly text: string }[];
   readonly results: readonly { readonly lease: string }[];
 }
 
@@ -294,6 +295,43 @@ test('a worker sends the newest progress four times a second, repeats it in hear
   assert.deepEqual(parseProgress(0 / 0, undefined), { percent: 0, message: undefined });
   assert.throws(() => report(0, '40' as never), /not string/);
   assert.throws(() => report(0, 1, {} as never), TypeError);
+});
+
+test('a worker sends the end of a log when it has changed, after a failover, and with the result', async (t) => {
+  const { node, started, advance, respond, finish } = startPoller(t, 1);
+  const takeSent = () => node.polls.splice(0).filter(({ logs }) => logs !== undefined);
+  node.queued = 1;
+  await advance(1_000);
+  const request = { ...(started.get('job-0') ?? assert.fail()), headers: {}, body: null };
+  const { log } = toReceivedRun(request, new AbortController());
+  for (let row = 1; row <= 1_000_000; row += 1) {
+    log(`row ${row}`);
+    if (row % 25_000 === 0) await advance(STEP_MS);
+  }
+  log(`a\r\n${'b'.repeat(999)}😀\n`);
+  log(Object.create(null));
+  await advance(300);
+  const sent = takeSent();
+  assert.ok(sent.length <= 6, `${sent.length} polls`);
+  const text = sent.at(-1)?.logs?.[0]?.text ?? '';
+  assert.ok(text.length > 4_000 && text.length <= 4_096);
+  assert.match(text, /^(\S+Z row \d+\n)+\S+Z row 1000000\n\S+Z a\n\S+Z b{999}\[truncated]\n\S+Z {}\n$/);
+  // A node of 0.10.0 ignores `logs`, but would reject the poll for progress without a percentage.
+  assert.ok(sent.every(({ progress }) => progress === undefined));
+
+  await advance(9_000);
+  const heartbeat = node.polls.findLast(({ running }) => running !== undefined) ?? assert.fail();
+  assert.deepEqual(takeSent(), []);
+  respond(heartbeat, { relist: true });
+  await advance(500);
+  finish(0);
+  await advance(100);
+  log('too late');
+  await advance(500);
+  assert.deepEqual(
+    takeSent().map(({ results, logs }) => [results.length, logs]),
+    [0, 1].map((count) => [count, [{ lease: 'job-0', text }]]),
+  );
 });
 
 test('the progress of 1,000 busy jobs arrives in turns, in small polls over four connections', async (t) => {

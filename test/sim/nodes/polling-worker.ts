@@ -1,7 +1,7 @@
 import type { WorkerPoll } from '../../../src/node/rpc/poll-messages.ts';
 import type { PolledJob, PollOutcome } from '../../../src/node/service/poll-relay.ts';
 import type { Random } from '../../../src/sim/random.ts';
-import type { LeaseChecker } from './lease-checker.ts';
+import { formatFinalLog, type LeaseChecker } from './lease-checker.ts';
 import type { NodeWorld } from './node-world.ts';
 
 /** The callback path of a job that kills every worker that runs it. */
@@ -127,12 +127,17 @@ export class PollingWorker {
     const { world, random, receiver, id, faultChance, app } = this.#options;
     const { results, released, lost } = this.#unsent;
     this.#pollCount += 1;
+    const logs = [
+      ...[...this.#handlers.keys()].map((lease) => ({ lease, text: `poll ${this.#pollCount >> 2}\n` })),
+      ...results.map(({ lease, status }) => ({ lease, text: formatFinalLog(status) })),
+    ];
     const poll: WorkerPoll = {
       ...{ receiver, id: `${id}-${this.#pollCount}`, worker: id, concurrency: this.#concurrency, take, waitMs },
       ...{ running: this.#listRunning(), results: results.splice(0), released: released.splice(0) },
       lost: lost.splice(0),
       // Stopped handlers report too. Their leases are not in `running`.
       progress: [...this.#handlers.keys()].map((lease) => ({ lease, percent: this.#pollCount % 101 })),
+      logs,
       ...(take > 0 && this.#freed && { freed: this.#freed.splice(0) }),
       ...(take === 0 && waitMs > 0 && this.#freed && { watchesNewJobs: true }),
       ...(app && { jobs: app.jobs }),

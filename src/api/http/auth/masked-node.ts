@@ -76,7 +76,8 @@ export function checkMaskedChange({ definition }: TaskSummary, { callback, ...re
   return apiError('forbidden', 'the URL of this notification is masked: send only a new URL, or use the role operator');
 }
 
-const hasText = ({ excerpt, errorStack, word }: Attempt): boolean => Boolean(excerpt || errorStack || word?.message);
+const hasText = ({ excerpt, errorStack, log, word }: Attempt): boolean =>
+  Boolean(excerpt || errorStack || log || word?.message);
 
 /** Masks the tasks at any depth. A run that has text needs its task, so it is copied, and the copy is added to `runs`. */
 function maskTasksIn(value: unknown, level: MaskLevel, runs: Execution[]): unknown {
@@ -136,6 +137,7 @@ function maskRun(run: Execution, task: TaskSummary | undefined, level: MaskLevel
       ...attempt,
       excerpt: excerpt && hide(excerpt),
       ...(errorStack && { errorStack: hide(errorStack) }),
+      ...(attempt.log && { log: hide(attempt.log) }),
       ...(word?.message && { word: { ...word, message: hide(word.message) } }),
     };
   });

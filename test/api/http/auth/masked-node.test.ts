@@ -23,12 +23,15 @@ test('a response excerpt is hidden if its task cannot be read, because the task 
   }
 });
 
-test("a viewer sees no masked value in a run's stack, progress or result, and sees the rest unchanged", async () => {
+test("a viewer sees no masked value in a run's stack, log, progress or result, and sees the rest unchanged", async () => {
   const url = 'https://shop.example/jobs?region=europe-west&token=hush-hush';
   const { task } = new Scenario().create({ callback: { url, method: 'POST', headers: {}, body: null } });
   const build = (token: string) => {
     const text = `${token} in europe-west`;
-    const attempts = [{ version: task.version, excerpt: text, errorStack: text, word: { message: text } }];
+    const attempts = [
+      { version: task.version, excerpt: text, errorStack: text, word: { message: text } },
+      { version: task.version, excerpt: null, log: text },
+    ];
     return { executionId: 'e', taskId: task.taskId, attempts, output: `{"id":12345678901234567890,"got":"${text}"}` };
   };
   const run = build('hush-hush');

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -37,6 +38,12 @@ func hold(run xcron.Run) {
 }
 
 func work(run xcron.Run) error {
+	for row := 1; run.Path == "/throw" && row <= 1000; row++ {
+		fmt.Fprintln(run.LogWriter(), "row", row)
+	}
+	if run.Path == "/throw" || run.Path == "/hold" {
+		run.Log(fmt.Sprintf("%s\nattempt %d", strings.Repeat("é", 1001), run.Attempt))
+	}
 	printEvent("start", run)
 	switch run.Path {
 	case "/crash":

@@ -19,6 +19,10 @@ def print_event(event, run=None):
 
 
 def start(run):
+    for row in range(1000 if run.path == "/throw" else 0):
+        run.log(f"row {row + 1}")
+    if run.path in ("/throw", "/hold"):
+        run.log("é" * 1001 + f"\nattempt {run.attempt}")
     print_event("start", run)
     if run.path == "/crash":
         os.kill(os.getpid(), signal.SIGKILL)

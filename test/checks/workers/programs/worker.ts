@@ -4,7 +4,8 @@
  * - `skip URL KEY` skips the next run of a task.
  *
  * The path of a run selects the behavior of the handler: `/succeed`, `/throw`, `/give-up`, `/retry-after`, `/crash`, or
- * `/hold`, which continues after a cancellation and returns only when the file `ID-ATTEMPT` exists.
+ * `/hold`, which continues after a cancellation and returns only when the file `ID-ATTEMPT` exists. `/throw` and
+ * `/hold` write a log.
  *
  * This program also has the path `/return-422`, and two more commands:
  * - `work-fetch URL NAME CONCURRENCY` runs a `fetch` handler that responds with 422.
@@ -25,6 +26,8 @@ const [command, url = '', name = '', count] = process.argv.slice(2);
 const respondWith422 = (): Response => new Response('invalid', { status: 422 });
 
 async function work(run: ReceivedRun): Promise<Response | undefined> {
+  if (run.path === '/throw') for (let row = 1; row <= 1_000; row += 1) run.log(`row ${row}`);
+  if (run.path === '/throw' || run.path === '/hold') run.log(`${'é'.repeat(1_001)}\nattempt ${run.attempt}`);
   await handle(run);
   if (run.path === '/give-up') throw new NonRetryableError('the input is invalid');
   if (run.path === '/retry-after') throw new RetryAfterError('10m');

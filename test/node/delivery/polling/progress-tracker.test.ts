@@ -31,3 +31,17 @@ test('a full tracker drops the value that was updated least recently', () => {
   assert.equal(tracker.size, LEASED_JOBS_MAX);
   assert.deepEqual([tracker.get(attemptOf(1))?.progress, tracker.get(attemptOf(2))], [2, undefined]);
 });
+
+test('the tracker drops the oldest logs beyond 32 MiB, and newer progress does not outdate a log', () => {
+  const { tracker } = createTracker();
+  const log = 'x'.repeat(4_096);
+  tracker.record(attemptOf(1), 1, null);
+  for (let run = 1; run <= 8_192; run += 1) tracker.recordLog(attemptOf(run), log, 5_000);
+  tracker.recordLog(attemptOf(1), log, 1_000);
+  assert.equal(tracker.getLog(attemptOf(2)), log);
+  tracker.recordLog(attemptOf(8_193), 'x');
+  assert.deepEqual(
+    [1, 2, 3].map((run) => tracker.getLog(attemptOf(run))),
+    [log, undefined, log],
+  );
+});

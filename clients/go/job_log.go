@@ -1,0 +1,118 @@
+package xcron
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+)
+
+const (
+	logBytesMax     = 4096 // What a node stores.
+	logLineCharsMax = 1000
+	logLineBytesMax = utf8.UTFMax*logLineCharsMax + 1 // Enough to see that a line is too long.
+)
+
+// Log adds text to the attempt's log without waiting for the node, which stores the last 4 KiB. Each line gets its time, and is
+// cut to 1,000 characters. Whoever can read the run can read its log. Log does nothing for an HTTP callback.
+func (run Run) Log(text string) {
+	if run.log == nil {
+		return
+	}
+	run.log.update(func() {
+		for _, line := range strings.Split(strings.TrimSuffix(text, "\n"), "\n") {
+			run.log.addLine(line)
+		}
+	})
+}
+
+// LogWriter returns a writer to the attempt's log, for a logger or the output of a command. A line may span several writes.
+func (run Run) LogWriter() io.Writer {
+	if run.log == nil {
+		return io.Discard
+	}
+	return run.log
+}
+
+// jobLog holds the last lines that an attempt has logged.
+type jobLog struct {
+	onChange func()
+
+	mutex      sync.Mutex
+	lines      []byte
+	unfinished []byte // Written, but not ended yet. As a line of its own, it could hide half of a secret from the node's redaction.
+	isSent     bool
+}
+
+func (l *jobLog) Write(data []byte) (int, error) {
+	l.update(func() {
+		for rest, isEnded := data, true; isEnded; {
+			var part []byte
+			part, rest, isEnded = bytes.Cut(rest, []byte("\n"))
+			if room := logLineBytesMax - len(l.unfinished); len(part) > room {
+				part = part[:room]
+			}
+			if l.unfinished = append(l.unfinished, part...); isEnded {
+				l.addLine(string(l.unfinished))
+				l.unfinished = l.unfinished[:0]
+			}
+		}
+	})
+	return len(data), nil
+}
+
+func (l *jobLog) update(change func()) {
+	l.mutex.Lock()
+	change()
+	l.isSent = false
+	l.mutex.Unlock()
+	l.onChange()
+}
+
+func (l *jobLog) addLine(line string) {
+	l.lines = keepLastLines(append(append(l.lines, formatLogLine(line)...), '\n'))
+}
+
+func formatLogLine(line string) string {
+	line = strings.TrimSuffix(line, "\r")
+	shown := fmt.Sprintf("%.*s", logLineCharsMax, line)
+	if len(shown) < len(line) {
+		shown += "[truncated]" // The mark lets the node redact a secret that the cut has split.
+	}
+	return time.Now().UTC().Format("2006-01-02T15:04:05.000Z ") + strings.ToValidUTF8(shown, "\uFFFD")
+}
+
+func keepLastLines(lines []byte) []byte {
+	for len(lines) > logBytesMax {
+		_, lines, _ = bytes.Cut(lines, []byte("\n"))
+	}
+	return lines
+}
+
+// markUnsent returns whether the log has anything to send.
+func (l *jobLog) markUnsent() bool {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	l.isSent = false
+	return len(l.lines)+len(l.unfinished) > 0
+}
+
+// takeUnsent returns an item of a poll's logs, or nil if the log is empty or has not changed.
+func (l *jobLog) takeUnsent(lease string) (encoded json.RawMessage) {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if l.isSent || len(l.lines)+len(l.unfinished) == 0 {
+		return nil
+	}
+	l.isSent = true
+	text := l.lines
+	if len(l.unfinished) > 0 {
+		text = keepLastLines(append(text, formatLogLine(string(l.unfinished))...))
+	}
+	encoded, _ = json.Marshal(map[string]string{"lease": lease, "text": string(text)}) // Strings always encode.
+	return encoded
+}
