@@ -10,7 +10,8 @@ import xcron
 TYPE_ALIASES = ["Duration", "ExecutionState", "Instant", "JobState"]
 CLASSES_AND_FUNCTIONS = """
     App Attempt Callback CallbackRefused Client EnqueuedJob Execution Expected Failure FieldError HeaderItems
-    History Job JobCounts JobFailedError JobItem JobView LastRun NewTask NonRetryableError Notice Notification
+    History Job JobCounts JobFailedError JobItem JobLogHandler JobView LastRun NewTask NonRetryableError Notice
+    Notification
     PayloadRejectedError Receiver Retry RetryAfterError Run SnoozeError SuccessRule Task TaskInShort XcronError
     current_run verify
 """.split()

@@ -28,6 +28,9 @@ test('the Python job API has awaitable calls', (t) =>
 test('Python jobs have views, progress, interruptions and large payloads', (t) =>
   runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_job_views.py'));
 
+test('Python jobs have a log', (t) =>
+  runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_job_log.py'));
+
 test('Python jobs run in tests without a node', (t) =>
   runClientTestSuite(t, 'python', 'python3', '-B', '-W', 'error', 'test_testing.py'));
 

@@ -104,7 +104,7 @@ test('during a rolling upgrade, a result commits without its log', async (t) => 
 test('a trace omits logs', () => {
   const data = JSON.stringify({ pairs: [{ events: [{ type: 'JobAwaited', log: 'row 7' }] }] });
   const [traced] = sanitizeTraceRecord({ what: 'step', wrote: [{ index: 1, term: 1, kind: 'events', data }] }).wrote;
-  assert.equal(traced.data, data.replace('row 7', '*'));
+  assert.equal(traced.data, data.replace('row 7', '…'));
 });
 
 test('a log is cut at 4,096 bytes', () => {

@@ -59,6 +59,7 @@ export type SimulationRule =
   | 'One Handler A Key'
   | 'Declared Types Only'
   | 'Progress Extends No Lease'
+  | 'Log Commits With Its Result'
   | 'Paused Type Waits'
   | 'New Job Overtakes None'
   | 'Failing Jobs Yield'
