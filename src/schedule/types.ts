@@ -17,7 +17,7 @@ export interface CronSchedule {
   readonly format: string;
   /**
    * The six normalized cron fields, with macros expanded and `H` replaced. Fire times are computed from these, not from
-   * `format`.
+   * `format`. Since entry version 20, it can hold several expressions or none (`cron/expressions.ts`).
    */
   readonly fields: string;
   readonly timezone: string;

@@ -9,7 +9,7 @@ test('a command with two values for one option sends nothing', async (t) => {
   const { run, requests } = await startServedNode(t, Date.UTC(2027, 0, 4, 8));
   const schedules = ['--schedule', '0 9 * * *', '--schedule=0 17 * * *'];
   const created = await run('task', 'create', '--key', 'a', '--url', 'http://127.0.0.1:9000/', ...schedules);
-  assert.match(created.err, /^xcron: --schedule takes one value, .*: two schedules need two tasks$/m);
+  assert.match(created.err, /^xcron: --schedule takes one value, .*: join cron expressions with ";", as in .*$/m);
   const cancelled = await run('task', 'cancel', '--tag', 'staging', '--tag', 'reports');
   assert.match(cancelled.err, /^xcron: --tag takes one value, but was given different ones: keep only one$/m);
   assert.deepEqual([created.code, cancelled.code, requests], [2, 2, []]);

@@ -37,6 +37,8 @@ export const EXPENSIVE_SCHEDULES: readonly ExpensiveSchedule[] = [
   ['30 0 1W,15W,LW 2 SUN#1,SUN#5', 'skip', { except: daysOff(50, 10), jitterMs: DAY_MS }],
   ['30 1 1W,15W,LW 3,10 5L', 'both', { except: daysOff(360, 5), jitterMs: 1_000 }],
   ['0 0 29 2 *', 'once', { startsAtMs: Date.UTC(9_990, 0, 1), jitterMs: DAY_MS }],
+  [Array.from({ length: 10 }, (_, second) => `${second} * * * * *`).join('; ')],
+  ['0 0 29 2 *; 0 1 29 2 *; */5 2 8-14 3 0', 'both', { except: daysOff(398, 2), jitterMs: DAY_MS }],
   // These expressions are rejected, and their suggestions have to be parsed too.
   ['/5 FRIDAY,*/90 */90 FEBRUARY SUNDAY 2027-9999'],
   [`0 0 ? * ${list('6-2', '1,SUNDAY')} *`],
@@ -62,6 +64,8 @@ export const PATHOLOGICAL_INPUTS: Readonly<Record<string, string>> = {
   'a field of commas': `${','.repeat(500)} * * * *`,
   'a field of steps': `${'*/'.repeat(250)} * * *`,
   'a field of ranges': `${'1-'.repeat(245)} * * * *`,
+  'many separators': ';'.repeat(500),
+  'many expressions': '@daily;'.repeat(70),
   'many fields': '* '.repeat(256),
   'nested brackets': `H${'('.repeat(400)} * * * *`,
   'a long zone': `TZ=${'A/'.repeat(240)} * * * * *`,

@@ -1,3 +1,4 @@
+import { runsByHand } from '../../lib/text/by-hand.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { maskUrlCredentials } from '../../tasks/notifications/masked-definition.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
@@ -22,6 +23,7 @@ export interface RemoteTask {
   readonly request: string;
   readonly isRecurring: boolean;
   readonly isPaused: boolean;
+  readonly isManual: boolean;
 }
 
 interface RemoteState {
@@ -93,6 +95,7 @@ const toRemoteTask = ({ id, key, namespace, ...rest }: ReceivedTask): RemoteTask
   request: summarizeRequest(rest),
   isRecurring: isRecurring(rest),
   isPaused: rest.state === 'paused',
+  isManual: runsByHand(rest),
 });
 
 /**

@@ -8,6 +8,7 @@ import { normalizeToml, suggestTomlFix } from '../../lib/text/did-you-mean.ts';
 import { normalizeLineEndings } from '../../lib/text/text-encoding.ts';
 import { escapeControlCharacters, truncateText } from '../../lib/text/untrusted-text.ts';
 import { tokenize } from '../../schedule/cron/cron-expression.ts';
+import { isManual } from '../../schedule/cron/expressions.ts';
 import { parseTimestamp } from '../../schedule/instant.ts';
 import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
@@ -153,6 +154,7 @@ function prepareTask(
 export function findPastEndTime({ json }: TaskFileEntry): string | null {
   const { schedule, timezone = 'UTC', ends_at: endsAt } = JSON.parse(json) as JsonObject;
   const parsed = parseSchedule(String(schedule), { timezone: String(timezone), dst: 'once', nowMs: 0, seed: '' });
+  if (parsed.ok && isManual(parsed.value)) return null;
   const lastMs = parsed.ok && parsed.value.kind === 'once' ? parsed.value.atMs : parseTimestamp(String(endsAt));
   return lastMs !== null && lastMs < Date.now() ? new Date(lastMs).toISOString() : null;
 }

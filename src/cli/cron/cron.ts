@@ -1,5 +1,7 @@
 import { TAG_CHARS_MAX } from '../../api/http/limits.ts';
+import { BY_HAND } from '../../lib/text/by-hand.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { isManual } from '../../schedule/cron/expressions.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { dependsOnTaskId, previewFires } from '../../schedule/preview.ts';
 import { APP_PATTERN } from '../../tasks/jobs/job-type.ts';
@@ -92,7 +94,7 @@ function printPreview(crontab: Crontab, terminal: Terminal): void {
       'alert at': schedule === null ? null : formatAlertAfter(entry.settings.alert_after),
       when,
       after: entry.settings.after?.join(', '),
-      next: next.map(({ local }) => local).join(', '),
+      next: parsed?.ok && isManual(parsed.value) ? BY_HAND : next.map(({ local }) => local).join(', '),
     };
     terminal.out(`line ${line}: ${name}`);
     for (const [label, value] of Object.entries(rows))

@@ -41,7 +41,7 @@ export async function previewSchedule(
   if (note) terminal.err(escapeControlCharacters(note));
   printWriteEffects(terminal, response.json, null);
   const rows = next.map((fire) => [fire.at, fire.local, fire.note]);
-  if (rows.length === 0) terminal.err('the schedule never fires again');
+  if (rows.length === 0) terminal.err('the schedule has no upcoming time');
   else printLines(terminal, formatCells(['AT', 'LOCAL', ''], rows, terminal.width));
   return EXIT_CODES.done;
 }

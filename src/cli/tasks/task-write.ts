@@ -1,3 +1,4 @@
+import { BY_HAND, runsByHand } from '../../lib/text/by-hand.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import { resolveTask } from '../client/resolve-task.ts';
@@ -45,9 +46,10 @@ export async function createTask(options: CreateOptions, context: CommandContext
   }
   printWriteEffects(terminal, response.json, client.namespace);
   const replayNote = response.replayed ? ' (created by an earlier request with this key)' : '';
-  return printResponse(terminal, response, options, ({ id = '', next_at, callback }) => [
-    `task ${id}${replayNote} · ${next_at ? `next at ${next_at}` : 'no upcoming run'} · ${callback?.url ?? ''}`,
-  ]);
+  return printResponse(terminal, response, options, (task) => {
+    const next = task.next_at ? `next at ${task.next_at}` : runsByHand(task) ? `runs ${BY_HAND}` : 'no upcoming run';
+    return [`task ${task.id ?? ''}${replayNote} · ${next} · ${task.callback?.url ?? ''}`];
+  });
 }
 
 export interface UpdateOptions extends OutputOptions, TaskFieldOptions {}

@@ -1,4 +1,5 @@
 import { ok } from '../../lib/base/result.ts';
+import { isManual } from '../../schedule/cron/expressions.ts';
 import type { Schedule } from '../../schedule/types.ts';
 import type { TaskDraft } from '../decide/command.ts';
 import { buildDefinition, type DecisionContext, parseDraftSchedule } from '../decide/decide.ts';
@@ -56,7 +57,7 @@ export function reconstructPurgedTask(
 ): Task | null {
   const { nowMs, planner } = context;
   const schedule = parseIgnoringEnd(draft, purged, context);
-  if (!schedule.ok) return null;
+  if (!schedule.ok || isManual(schedule.value)) return null;
   const { value } = schedule;
   const matching = purged !== null && isSameSeries(purged.schedule, value) ? purged : null;
   const runs = matching?.scheduledRuns ?? 0;

@@ -1,6 +1,8 @@
 /** What the variables of a run need to know of its schedule. A claim stores it in the run, so that a retry sends the same. */
 
+import { isManual } from '../../schedule/cron/expressions.ts';
 import type { Schedule } from '../../schedule/types.ts';
+import { createRefusal, type Refusal, type TaskDraft } from '../decide/command.ts';
 import { type Execution, nominalMsOf, type RunTimes } from '../execution.ts';
 import type { SchedulePlanner } from '../occurrences/due-times.ts';
 import type { TaskDefinition } from '../task.ts';
@@ -23,6 +25,17 @@ export function planMissingRunTimes(definition: TaskDefinition, run: Execution, 
   return mayHaveSentValues || run.trigger === 'manual'
     ? planPrevious(definition, nominalMsOf(run), planner)
     : planRunTimes(definition, nominalMsOf(run), planner);
+}
+
+/** Without due times, `run.previous` would be the run's own time. */
+export function checkPreviousTime(
+  { callback, variables }: Pick<TaskDraft, 'callback' | 'variables'>,
+  schedule: Schedule,
+): Refusal | null {
+  if (variables == null || variables === 'off' || !isManual(schedule)) return null;
+  if (findPreviousReference(callback, variables) === undefined) return null;
+  const message = `@manual has no previous time for "run.previous": use an offset, such as \${run.time-1d}`;
+  return createRefusal('schedule_refused', message, '/schedule');
 }
 
 /** Only a callback that uses `run.previous` pays for the search. */

@@ -81,7 +81,7 @@ export function SchedulePreview({ preview, schedule, hasValues }: SchedulePrevie
         </Alert>
       ))}
       {preview.next.length === 0 ? (
-        <p class="quiet">This schedule never fires again.</p>
+        <p class="quiet">This schedule has no upcoming time.</p>
       ) : (
         <ol class="times" aria-label="Upcoming runs">
           {preview.next.map(({ at, local, note }) => (

@@ -21,6 +21,14 @@ export const CADENCES = {
   nightly: { schedule: '30 2 * * *', respelled: '0 30 2 * * *', other: '0 9 * * *', periodMs: DAY_MS },
   sundays: { schedule: '0 17 * * 0', respelled: '0 17 * * sun', other: '0 17 L * *', periodMs: 2 * DAY_MS },
   monthEnd: { schedule: '0 17 L * *', respelled: '0 0 17 L * *', other: '0 17 * * 0', periodMs: 2 * DAY_MS },
+  // On Sundays, both expressions name 02:30, which a clock change skips.
+  joined: {
+    schedule: '30 2 * * *; 30 2,11 * * 0,6',
+    respelled: '0 30 2 * * *;30 2,11 * * sun,sat',
+    other: '@manual',
+    periodMs: DAY_MS,
+  },
+  manual: { schedule: '@manual', respelled: '@MANUAL', other: '0 * * * *; 20 */3 * * *', periodMs: HOUR_MS },
 };
 
 /** Shortly before a month that ends on a Sunday, and before the clocks change in New York and in Berlin. */

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { createCalendarPlanner, schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
+import { isManual } from '../../../src/schedule/cron/expressions.ts';
 import type { Calendars } from '../../../src/schedule/types.ts';
 import type {
   ClockCorrection,
@@ -205,7 +206,7 @@ export class DueTimeChecker {
       case 'ExecutionRequested':
         if (this.#repeatable.delete(event.executionId)) this.#started.delete(event.executionId);
         // The task completed while it was paused: a task that is still paused cannot be run.
-        if (this.#task(event.taskId).nextAtMs === null) this.#task(event.taskId).state = 'scheduled';
+        if (hasEnded(this.#task(event.taskId))) this.#task(event.taskId).state = 'scheduled';
         this.#startExecution(event.taskId, event.run, event.executionId, atMs, 0, null);
         Object.assign(this.#open.get(keyOf(event)) ?? {}, {
           left: event.backfill?.left,
@@ -354,7 +355,7 @@ export class DueTimeChecker {
       task.sentEarly = [];
     }
     // The task completed while it was paused.
-    const isCompleted = task.nextAtMs === null && ![...this.#open.values()].some((one) => one.taskId === taskId);
+    const isCompleted = hasEnded(task) && ![...this.#open.values()].some((one) => one.taskId === taskId);
     Object.assign(task, { definition, nextAtMs, ...(isCompleted ? { state: 'scheduled' } : {}) });
     this.#adoptPlan(task, plan);
   }
@@ -598,5 +599,8 @@ export class DueTimeChecker {
     return null;
   }
 }
+
+const hasEnded = ({ nextAtMs, definition }: TrackedTask): boolean =>
+  nextAtMs === null && !isManual(definition.schedule);
 
 const keyOf = ({ taskId, run }: { readonly taskId: TaskId; readonly run: number }): string => `${taskId}/${run}`;

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { isManual } from '../../../schedule/cron/expressions.ts';
 import { nextFireMs } from '../../../schedule/next-fire.ts';
 import { parseSchedule } from '../../../schedule/parse.ts';
 import type { Schedule } from '../../../schedule/types.ts';
@@ -61,7 +62,7 @@ function salvageCreation(event: { readonly type: string }): readonly SalvagedCre
   if (repaired === null) return [];
   const { schedule } = repaired.definition;
   const nextAtMs = nextFireMs(schedule, extractTaskIdTimeMs(taskId)) ?? nextFireMs(schedule, 0);
-  if (nextAtMs === null) return [];
+  if (nextAtMs === null && !isManual(schedule)) return [];
   return [
     { created: { type: 'TaskCreated', taskId, definition: repaired.definition, nextAtMs }, wrong: repaired.wrong },
   ];

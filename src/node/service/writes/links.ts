@@ -21,6 +21,7 @@ import {
 import { decideInheritSchedule, isSameInheritance } from '../../../tasks/upstream/inherit-schedule.ts';
 import type { LinkGraph } from '../../../tasks/upstream/link-graph.ts';
 import { INHERITED_SCHEDULE, isInherited, toInheritedSchedule } from '../../../tasks/upstream/upstream.ts';
+import { checkPreviousTime } from '../../../tasks/variables/run-times.ts';
 import { findKeyOwner, type KeyOwner } from '../../replication/task-by-key.ts';
 import { INHERITED_UPDATES_CHARS_MAX, INHERITED_UPDATES_MAX } from '../limits.ts';
 import type { Leader } from './write.ts';
@@ -166,12 +167,13 @@ export async function addInheritedUpdates(
   { projection, readLinks }: Leader,
   before: Task,
   decision: LogDecision,
+  command: Command,
   context: DecisionContext,
-): Promise<LogDecision> {
+): Promise<Result<LogDecision, Refusal>> {
   const definition = decision.events.find((event) => event.type === 'TaskUpdated')?.definition;
   const key = definition === undefined ? null : getNamespacedKey(definition);
   if (definition === undefined || key === null || isSameInheritance(definition.schedule, before.definition.schedule))
-    return decision;
+    return ok(decision);
   const heirs = (await readLinks())?.descendantsOf(
     key,
     (link, from) => link.inheritsSchedule && link.after[0] === from,
@@ -185,15 +187,20 @@ export async function addInheritedUpdates(
     const task = sources.has(heir.after[0]) ? await projection.readTask(heir.taskId) : undefined;
     if (task?.finishedAtMs !== null) continue;
     sources.add(heir.key);
+    const refusal = checkPreviousTime(task.definition, definition.schedule);
+    if (refusal !== null) {
+      const step = isInScope(task, command) ? (task.definition.key ?? task.taskId) : 'another task';
+      return refused({ ...refusal, message: `${step} inherits this schedule, and ${refusal.message}` });
+    }
     const update = decideInheritSchedule(task, definition.schedule, context);
     if (update === null) continue;
     chars += JSON.stringify(update).length;
     if (chars > INHERITED_UPDATES_CHARS_MAX) break;
     decisions.push(update);
   }
-  return {
+  return ok({
     ...decision,
     requires: decisions.flatMap(({ requires }) => requires),
     events: decisions.flatMap(({ events }) => events),
-  };
+  });
 }

@@ -102,7 +102,12 @@ export function explainTask(
     const { text, links } = explainRun(open, task, target, sender);
     return explain(text, [...linkToRun(open), ...links]);
   }
-  const next = task.next_at == null ? 'its unfinished runs' : `its next due time, ${formatTime(task.next_at)}`;
+  const next =
+    task.next_at == null
+      ? task.open_executions
+        ? 'its unfinished runs'
+        : 'a manual run'
+      : `its next due time, ${formatTime(task.next_at)}`;
   if (task.health_cause == null) return explain(`The task waits for ${next}.`);
   const parts = describeHealthCause(task.health_cause);
   const cause = parts.map((part) => (typeof part === 'string' ? part : part.label)).join('');

@@ -335,9 +335,11 @@ function focusProblem(form: HTMLFormElement | null): void {
 const EXAMPLES: readonly (readonly [words: string, schedule: () => string])[] = [
   ['every 5 minutes', () => '*/5 * * * *'],
   ['weekdays at 9:00', () => '0 9 * * 1-5'],
+  ['weekdays at 9:00, Saturdays at 11:00', () => '0 9 * * 1-5; 0 11 * * 6'],
   ['last day of the month', () => '0 0 L * *'],
   ['every 90 seconds', () => '@every 90s'],
   ['once, in 10 minutes', () => scheduleInTenMinutes(Date.now())],
+  ['only by hand', () => '@manual'],
 ];
 
 interface ScheduleFieldProps extends FieldsProps {
@@ -358,7 +360,7 @@ function ScheduleField({ client, preview, form, change, problems }: ScheduleFiel
       <InputField
         label="Schedule"
         problem={validateScheduleLength(form.schedule) ?? problems['/schedule'] ?? fieldErrors['/format']}
-        hint="A cron expression with 5 or 6 fields, a macro such as @daily, an interval such as @every 90s, or a one-time timestamp."
+        hint="A cron expression with 5 or 6 fields, or several joined by a semicolon. Or a macro such as @daily, an interval such as @every 90s, a one-time timestamp, or @manual."
         class="input mono"
         autocomplete="off"
         spellcheck={false}

@@ -1,4 +1,5 @@
 import type { PlannedTasks } from '../../../../node/service/writes/links.ts';
+import { isManual } from '../../../../schedule/cron/expressions.ts';
 import type { Schedule } from '../../../../schedule/types.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import type { SchedulePlanner } from '../../../../tasks/occurrences/due-times.ts';
@@ -56,6 +57,8 @@ export async function findLinkWarnings(
     if (before.definition.after !== undefined && after == null) warnings.push(describeRemovedLinks(before));
     if (before.definition.key !== key || schedule?.kind === 'once')
       warnings.push(...(await findDependentsWarnings(before, 'loss', context)));
+    else if (schedule !== null && isManual(schedule) && !isManual(before.definition.schedule))
+      warnings.push(...(await findDependentsWarnings(before, 'manual', context)));
   }
   return warnings.filter((warning) => warning !== null);
 }
