@@ -38,7 +38,8 @@ function history(): Scenario {
 }
 
 describe('xcron store rescue', () => {
-  const { entries, state } = history();
+  const stored = history();
+  const { entries, state } = stored;
   let root: string;
   let directory: string;
   let paths: ReturnType<typeof groupPaths>;
@@ -50,7 +51,7 @@ describe('xcron store rescue', () => {
   afterEach(() => removeDirectory(root));
 
   /** Creates a store whose state has applied most of the log. A compacted log starts in the middle. */
-  async function makeStore(compacted: boolean): Promise<void> {
+  async function makeStore(compacted: boolean, { entries } = stored): Promise<void> {
     const node = await openSnapshotNode(directory);
     const { instance } = node.directory.identity;
     const configuration: Configuration = { members: [{ nodeId: testNode, instance, kind: 'voter' }] };
@@ -157,6 +158,31 @@ describe('xcron store rescue', () => {
       ['Tusk 30'],
     );
     assert.equal(found.get(doubtful[0]?.taskId ?? '')?.state, 'paused');
+  });
+
+  test('a manual task has no due time after a backup or a salvage, even if it once had times', async () => {
+    const given = new Scenario().create({ key: 'was-timed' }).after(60_000);
+    given.claim();
+    given.outcome(1, responseOutcome(200));
+    given.when({ type: 'UpdateTask', version: null, changes: { schedule: '@manual' } });
+    for (let number = 0; number < 20; number += 1)
+      given.create({ key: `k${number}`, name: `Task ${number}`, schedule: '@manual' });
+    await makeStore(false, given);
+    const assertManual = ({ file }: { readonly file: string }): void =>
+      assert.deepEqual(
+        [...tasksIn(file).values()].map(({ nextAtMs, finishedAtMs }) => [nextAtMs, finishedAtMs]),
+        Array(21).fill([null, null]),
+      );
+    const backup = await rescue();
+    assertManual(await rescue(backup.file));
+    assert.ok((await restoreStore(backup.file, join(root, 'restored'), testNode)).ok);
+    assertManual(await rescue(join(root, 'restored')));
+
+    const bytes = readFileSync(paths.log);
+    bytes.write('Tusk 15', bytes.indexOf('Task 15'));
+    writeFileSync(paths.log, bytes);
+    writeFileSync(paths.state, readFileSync(paths.state).fill(0, 0, 4096));
+    assertManual(await rescue());
   });
 
   /** Zeroes the page that contains the text. */
