@@ -10,6 +10,7 @@ import type { Fields } from '../fields.ts';
 import { assertAccepted, type Law, namesOf } from '../law.ts';
 import type { Play, Variation } from '../play.ts';
 import {
+  CADENCES,
   DAY_MS,
   type Scenario,
   usesField,
@@ -193,7 +194,11 @@ const followAdviceLaw: Law<AdviceChoice> = {
     // The memory cluster has no signing secret for workers, so a job with a signature could never succeed.
     const unsigned = withoutFields(endless, 'signature');
     // The next night must not come before the user has asked.
-    return withWideLimits({ ...unsigned, cadence: scenario.cadence === 'fiveMinutes' ? 'hourly' : scenario.cadence });
+    const cadence = scenario.cadence === 'fiveMinutes' || scenario.cadence === 'manual' ? 'hourly' : scenario.cadence;
+    // A step with `@manual` has no nights.
+    const isManualStep = unsigned.b?.schedule === 'other' && CADENCES[cadence].other === '@manual';
+    const b = isManualStep && unsigned.b ? { ...unsigned.b, schedule: 'same' as const } : unsigned.b;
+    return withWideLimits({ ...unsigned, cadence, b });
   },
   check(trial, choice) {
     const { failure, broken, asked, aside, hasShortHistory } = choice;
