@@ -26,7 +26,8 @@ export function createJoinedCounter(expressions: readonly ZonedCron[]): FireCoun
     if (zone.offsetSecAt(firstMs / 1_000 - repeatedSec) !== offsetSec) return null;
     const day = toLocalEpochDay(zone, lastMs);
     const toSecondOfDay = (atMs: number): number => atMs / 1_000 + offsetSec - day * DAY_SEC;
-    const [firstSec, lastSec] = [toSecondOfDay(firstMs), toSecondOfDay(lastMs)];
+    const firstSec = toSecondOfDay(firstMs);
+    const lastSec = toSecondOfDay(lastMs);
     const firing = expressions.filter(({ line }) => firesOnDay(line, day));
     const key = `${firing.map((one) => expressions.indexOf(one))} ${firstSec} ${lastSec}`;
     const counted = counts.get(key) ?? countTimes(firing, firstSec, lastSec);
