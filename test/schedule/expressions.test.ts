@@ -43,6 +43,16 @@ const anyCase = fc.record({
   jitterMs: fc.constantFrom(1_000, 20 * MINUTE_MS, DAY_MS),
 });
 
+/** In the second pass of the hour, only the first expression fires. */
+const REPEATED_HOUR = {
+  expressions: ['*/20 * * * *', '10,30 2 * * *'],
+  change: CLOCK_CHANGES[1],
+  dst: 'once' as const,
+  minutesBefore: 0,
+  minutes: 60,
+  jitterMs: 1_000 as const,
+};
+
 function listFiresMs(schedule: Schedule, fromMs: number, throughMs: number): number[] {
   const fires: number[] = [];
   for (let at = nextFireMs(schedule, fromMs - 1); at !== null && at <= throughMs; at = nextFireMs(schedule, at))
@@ -92,6 +102,7 @@ randomizedTest('joined expressions fire at the union of their times, also around
         union.slice(0, 30).slice(0, -1),
       );
     }),
+    { examples: [[REPEATED_HOUR]] },
   );
 });
 

@@ -183,6 +183,10 @@ describe('xcron store rescue', () => {
     writeFileSync(paths.log, bytes);
     writeFileSync(paths.state, readFileSync(paths.state).fill(0, 0, 4096));
     assertManual(await rescue());
+
+    for (const file of [paths.log, paths.wal]) rmSync(file, { force: true });
+    const tasks = [...tasksIn((await rescue()).file).values()];
+    assert.equal(tasks.find(({ definition }) => definition.key === 'was-timed')?.nextAtMs, null);
   });
 
   /** Zeroes the page that contains the text. */
