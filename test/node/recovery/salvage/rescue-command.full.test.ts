@@ -185,9 +185,7 @@ describe('xcron store rescue', () => {
     assertManual(await rescue());
 
     for (const file of [paths.log, paths.wal]) rmSync(file, { force: true });
-    const rows = readFileSync(paths.state);
-    rows.write('Tusk 5', rows.indexOf('Task 5'));
-    writeFileSync(paths.state, rows);
+    writeFileSync(paths.state, readFileSync(paths.state, 'latin1').replaceAll('Task 5', 'Tusk 5'), 'latin1');
     const tasks = [...tasksIn((await rescue()).file).values()];
     assert.equal(tasks.find(({ definition }) => definition.key === 'was-timed')?.nextAtMs, null);
   });
