@@ -18,8 +18,7 @@ const PRIVATE_FILES = [
   'key.pem',
   'values.yaml',
   'tasks.json',
-  'ops/docker/.env',
-  'ops/compose/.env',
+  ...['docker', 'compose'].map((folder) => `ops/${folder}/.env`),
 ];
 const git = (...args: readonly string[]): readonly string[] =>
   spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' }).stdout.split('\n').filter(Boolean);

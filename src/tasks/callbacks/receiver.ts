@@ -49,7 +49,7 @@ export function parseWorkerTarget(target: string | null | undefined) {
 export interface CallbackOwner {
   readonly namespace?: string | null | undefined;
   readonly tags?: readonly string[] | undefined;
-  readonly urlSetting?: string;
+  readonly urlSetting?: string | undefined;
   readonly callback: { readonly url: string };
 }
 

@@ -1,5 +1,3 @@
-import type { AccessScope } from '../decide/command.ts';
-
 /** The tag that every notification task has, so that notifications can be listed. */
 export const NOTIFICATION_TAG = 'xcron:notice';
 /**
@@ -10,7 +8,7 @@ export const NOTIFICATION_TAG = 'xcron:notice';
 export const matchesTagFilter = (tag: string, tags: readonly string[]): boolean =>
   tags.includes(tag) && (tag === NOTIFICATION_TAG || !tags.includes(NOTIFICATION_TAG));
 /** Extends a list filter by tags or namespace so that it excludes notification tasks. */
-export const excludeNotifications = <F extends AccessScope & { readonly tag?: string }>(filter: F) =>
+export const excludeNotifications = <F extends Partial<Record<'tag' | 'within' | 'namespace', unknown>>>(filter: F) =>
   (filter.tag ?? filter.within ?? filter.namespace) === undefined || filter.tag === NOTIFICATION_TAG
     ? filter
     : { ...filter, without: NOTIFICATION_TAG };
