@@ -13,7 +13,7 @@ import { buildDefinition, type DecisionContext, parseDraftSchedule, parseUpdated
 import { changedFields, pickChanges } from '../decide/put.ts';
 import type { Execution } from '../execution.ts';
 import { resolveUpsertedTimeout } from '../fields/timeout-kind.ts';
-import { FINISHED_TASK_RETENTION_MS } from '../limits.ts';
+import { DEFAULT_JOB_DEADLINE_MS, FINISHED_TASK_RETENTION_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
 import { effectiveNowMs } from '../occurrences/plan-due-time.ts';
 import { isUnsent } from '../runs/preclaim.ts';
@@ -168,14 +168,16 @@ function planChange(
 }
 
 /**
- * A call without the definition resets the settings until the next claim. An attempt can fail before that, so its run
- * keeps those that forbid a repetition. A run that the call replaces is not retried (J4).
+ * A call without the definition resets the settings until the next claim. An open run keeps those of its definition that
+ * forbid a repetition or give it more time. A run that the call replaces is not retried (J4).
  */
 function listKeptSettings({ definition, openRuns, nextAtMs }: Task, wanted: TaskDefinition): readonly string[] {
   const { givenSettings, schedule } = wanted;
-  if (givenSettings === undefined || definition.givenSettings !== undefined || openRuns.length === 0) return [];
+  if (givenSettings === undefined || openRuns.length === 0) return [];
   const isReplaced = schedule.kind === 'once' && (nextAtMs !== null || schedule !== definition.schedule);
-  return (isReplaced ? ['delivery'] : ['delivery', 'retry']).filter((member) => !givenSettings.includes(member));
+  const kept = isReplaced ? ['delivery'] : ['delivery', 'retry'];
+  if ((definition.deadlineMs ?? 0) > DEFAULT_JOB_DEADLINE_MS) kept.push('deadlineMs');
+  return kept.filter((member) => !givenSettings.includes(member) && !definition.givenSettings?.includes(member));
 }
 
 const getInstantMs = ({ definition: { schedule } }: Task): number | null =>

@@ -127,8 +127,18 @@ for (const settings of [{ delivery: 'at_most_once' }, { retry: { attempts: 1 } }
     const { id } = await enqueue(call);
     const job = await take(declare(settings));
     await enqueue(call);
+    await enqueue(call);
     await poll({ results: [toResult(job, 500)] });
     assert.equal((await readRun(id)).state, 'failed');
+  });
+
+for (const [deadline, expected] of Object.entries({ '6h': '6h', '5m': '1h' }))
+  test(`a repeated call does not shorten the deadline ${deadline} of a running job`, async (t) => {
+    const { enqueue, take, declare, read } = await start(t);
+    const { id } = await enqueue({ key: 'k' });
+    await take(declare({ deadline }));
+    await enqueue({ key: 'k', delay: '1d' });
+    assert.equal((await read(id)).deadline, expected);
   });
 
 test('during a rolling upgrade, a job is accepted without the field that the previous release lacks', async (t) => {
