@@ -39,7 +39,7 @@ async function setUp(t: TestContext, status: number, extraSettings: object = {})
   }
   await call('POST', '/v1/tasks', { schedule: 'now', callback: { url: `${origin}/work` } });
   const [alert] = JSON.parse((await call('GET', '/v1/tasks?tag=xcron:notice')).text).items;
-  return { chat, origin, dataDir, call, restart, stop, alert, path: `/v1/tasks/${alert.id}` };
+  return { chat, origin, dataDir, call, restart, stop, alert, path: `/v1/tasks/${alert.id}`, getUrl: () => node.url };
 }
 
 for (const status of [301, 404])
@@ -127,7 +127,7 @@ test('neither --print-config nor the error for an invalid value shows an alert o
 });
 
 test('a success at one alert URL does not end the outage of another on the same origin', async (t) => {
-  const { chat, origin, call, restart, stop } = await setUp(t, 503);
+  const { chat, origin, call, restart, stop, alert, getUrl } = await setUp(t, 503);
   const listDown = async () =>
     JSON.parse((await call('GET', '/v1/targets')).text).items.filter(({ state }) => state === 'down');
   try {
@@ -135,6 +135,8 @@ test('a success at one alert URL does not end the outage of another on the same 
     for (let second = 0; second < 60 && (await listDown()).length === 0; second += 1);
     const [down] = await listDown();
     assert.match(down.target, /\/\*\/on-failure-url$/);
+    const shown = await runCliInProcess(['task', 'show', alert.id, '--server', getUrl()], { XCRON_API_TOKEN: TOKEN });
+    assert.match(shown.out, /has been down since/);
     await call('POST', '/v1/notifications/test', { on: 'target' });
     assert.ok(chat.paths.includes('/outages'));
     assert.deepEqual(

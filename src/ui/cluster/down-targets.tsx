@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks';
-import { type CallbackOwner, NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
+import { NOT_CONNECTED_REASON, resolveCallbackUrl } from '../../tasks/callbacks/receiver.ts';
 import { targetCoversUrl } from '../../tasks/retries/outage.ts';
 import { TARGET_RETRY_NOTE } from '../../tasks/retries/target-retry-note.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { Target, TargetList } from '../api/responses.ts';
+import type { Target, TargetList, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
@@ -33,12 +33,12 @@ export function useDownTargets({ client, events }: PageContext): DownTargetList 
 const affectsTargets = ({ kind }: LiveEvent): boolean => kind === 'TargetsChanged' || kind === 'AttemptFailed';
 
 /**
- * Returns the down or recovering target that this task's runs are waiting for, if there is one. It matches only the
- * origin and route, so it misses a failing health check of a path prefix, which the overview shows.
+ * Returns the down or recovering target that this task's runs are waiting for, if there is one. The URL gives only
+ * its origin and route. The task's health also names others, such as the route of a node's alert URL.
  */
-export function findDownTarget(task: CallbackOwner, { targets }: DownTargetList): Target | undefined {
+export function findDownTarget(task: Task, { targets }: DownTargetList): Target | undefined {
   const url = resolveCallbackUrl(task);
-  return targets.find(({ target }) => targetCoversUrl(target, url));
+  return targets.find(({ target }) => target === task.health_cause?.name || targetCoversUrl(target, url));
 }
 
 /** Explains on a task's page that its runs are waiting for a target that is down or recovering. */
