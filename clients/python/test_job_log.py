@@ -2,6 +2,7 @@
 
 import logging
 import re
+import tracemalloc
 import unittest
 from contextvars import Context
 from datetime import datetime
@@ -22,6 +23,19 @@ class JobLogTest(unittest.TestCase):
         log.append("a\r\n\ud800\n" + "é" * 1001)
         self.assertLessEqual(len(log.to_item()["text"].encode()), 4096)
         self.assertRegex(read(log), r"^(row\n)+a\n\?\né{1000}\[truncated\]\n$")
+
+    def test_a_million_lines_need_bounded_memory(self) -> None:
+        log = _JobLog("lease")
+        for row in range(990_000):
+            log.append(f"row {row}")
+        tracemalloc.start()  # Only for the last lines, because tracing is slow.
+        self.addCleanup(tracemalloc.stop)
+        for row in range(990_000, 1_000_000):
+            log.append(f"row {row}")
+        text = log.to_item()["text"]
+        self.assertLess(tracemalloc.get_traced_memory()[1], 100_000)
+        self.assertLessEqual(len(text), 4096)
+        self.assertTrue(text.endswith(" row 999999\n"))
 
     def test_the_handler_adds_only_the_records_of_a_job(self) -> None:
         log, now = _JobLog("lease"), datetime.now()

@@ -177,7 +177,7 @@ export class Play {
       key === 'b' && b !== null ? { schedule: schedules[b.schedule], after: ['a'] } : { schedule: schedules.same };
     // The memory cluster has no signing secret for workers.
     const target = isJob
-      ? { ...jobFieldsOf(key), signature: undefined }
+      ? { ...jobFieldsOf(key, fields.variables === 'all'), signature: undefined }
       : { callback: callbackOf(key), variables: fields.variables ?? 'off' };
     return this.resolveTimes({ ...fields, ...timing, ...target });
   }

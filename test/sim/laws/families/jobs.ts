@@ -101,7 +101,8 @@ const declaredLikeGiven: Law<object> = {
   ),
   narrow(scenario) {
     // An edit or a new call replaces the settings that a worker declares, and after a start no worker is connected.
-    const { a, ...rest } = withoutSteps(withoutFields(scenario, 'name'), 'put', 'patch', 'downtime');
+    // A call cannot have the headers that `variables` needs.
+    const { a, ...rest } = withoutSteps(withoutFields(scenario, 'name', 'variables'), 'put', 'patch', 'downtime');
     return { ...rest, a: { ...a, isJob: true, target: a.target === 'succeeds' ? 'fails-once' : a.target }, b: null };
   },
   async check(trial, chosen) {
