@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { defineJob, type JobRun, NonRetryableError } from '../../src/client/client.ts';
-import { startNode } from '../../src/embedded/embedded.ts';
+import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { DISTANT_CRON } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
@@ -10,7 +10,7 @@ async function start(t) {
   const node = await startNode({ dataDir: null, settings: { insecure_open: true } });
   t.after(node.stop);
   const xcron = (line: string) => runCliInProcess([...line.split(' '), '--server', node.url]);
-  return { client: node.client, xcron };
+  return { client: node.client, url: node.url, xcron };
 }
 
 test('job cancel cancels only the jobs of its type', async (t) => {
@@ -73,6 +73,39 @@ test('an at_most_once job from job enqueue starts once, although no worker was c
     ['at_most_once', 'at_most_once', 'at_least_once'],
   );
   assert.match((await xcron('job enqueue shop:refund --delay 1h --url http://127.0.0.1:9/')).err, /default settings/);
+});
+
+test('the worker of a test clock gives a job and a notification their definitions', async (t) => {
+  const clock = movableClock('2027-03-10T12:00:00Z');
+  const { client, stop } = await startNode({ clock, namespace: 'eu' });
+  t.after(stop);
+  const started: string[] = [];
+  const define = <Name extends string>(name: Name) =>
+    defineJob(name, {
+      delivery: 'at_most_once',
+      run() {
+        started.push(name);
+        throw new Error('the bank is down');
+      },
+    });
+  await client.enqueue({ app: 'shop', job: 'refund', options: { on_failure: { url: 'xcron://shop/apology' } } });
+  await client.app('shop', { refund: define('refund'), apology: define('apology') }).work({ onError() {} });
+  await clock.advance('1h');
+  assert.deepEqual(started, ['refund', 'apology']);
+});
+
+test('task show prints the last progress of a job only if it has failed', async (t) => {
+  const { client, url, xcron } = await start(t);
+  function run({ data: fails, progress }: JobRun<boolean>) {
+    progress(40, 'row 7');
+    if (fails) throw new NonRetryableError('no disk');
+  }
+  await client.app('shop', { load: defineJob('load', { run }) }).work({ onError() {} });
+  for (const fails of [true, false]) {
+    const [id = ''] = /\d+/.exec((await xcron(`job enqueue shop:load --data ${fails} --wait`)).err) ?? [];
+    const { out } = await runCliInProcess(['task', 'show', id, '--server', url], {}, 120);
+    assert.equal(/^last progress +(.*)$/m.exec(out)?.[1], fails ? '40%, row 7' : undefined, out);
+  }
 });
 
 test('the body of a manual run of a job must wrap its payload', async (t) => {

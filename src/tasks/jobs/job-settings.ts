@@ -4,7 +4,7 @@ import { DEFAULT_RETRY_POLICY } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import type { Task, TaskDefinition } from '../task.ts';
-import { type DeclaredJobs, getClaimJobType } from './claim-job-type.ts';
+import { getClaimJobType } from './claim-job-type.ts';
 
 /**
  * The settings that a worker may declare, by their names in the API. With `tags`, `on_failure` or `on_success`, a
@@ -28,7 +28,7 @@ const SETTINGS = Object.values(DECLARED_SETTINGS);
 /** The settings of a job's definition, as its workers declare them in their polls. */
 export type JobSettings = Partial<Pick<TaskDefinition, Setting>> & { readonly job: string };
 
-interface Workers extends DeclaredJobs {
+interface Workers {
   settingsOf(app: string, jobType: string): JobSettings | undefined;
 }
 
@@ -54,7 +54,8 @@ export function decideJobSettings(
   meta: StateMeta,
 ): LogDecision | null {
   if (task.definition.givenSettings === undefined && !isNewNotification(task)) return null;
-  const jobType = getClaimJobType(task.definition, workers);
+  // Only the jobs that have settings matter here, whether or not their worker lists its job types.
+  const jobType = getClaimJobType(task.definition, { isDeclared: () => true });
   const declared = jobType === null ? undefined : workers?.settingsOf(app, jobType);
   if (declared === undefined) return null;
   const { taskId, version, nextAtMs, memory = {} } = task;

@@ -10,6 +10,7 @@ const SLOTS_MAX = 3;
 
 /** Simulates workers that connect to one node and disconnect again at random. */
 export class SimulatedWorkers implements LocalWorkers {
+  readonly jobSettings = new Map<string, never>();
   readonly #slots = new Map<string, number>();
   readonly #listeners: Parameters<LocalWorkers['onChanged']>[0][] = [];
   readonly #random: Random;

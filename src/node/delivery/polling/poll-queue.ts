@@ -10,6 +10,7 @@ import type { ConnectedWorkers } from '../../rpc/messages.ts';
 import type { LeasedRequest, WorkerPoll } from '../../rpc/poll-messages.ts';
 import { HeartbeatTracker } from '../heartbeat-tracker.ts';
 import type { CallbackOutcome, WithheldReason } from '../http/callback.ts';
+import type { LocalWorkers } from '../http/connections/receivers.ts';
 import {
   BUSY_WORKER_PRESENCE_MS,
   DECLARED_JOBS_PER_NAME_MAX,
@@ -123,6 +124,8 @@ export class PollQueue {
   readonly heartbeats: HeartbeatTracker;
   readonly stalls: StallDetector;
   readonly #clock: Clock;
+  /** Those of the workers of a test clock, which do not poll. */
+  readonly #localSettings: LocalWorkers['jobSettings'] | undefined;
   readonly #queues = new Map<string, WorkerQueue>();
   readonly #byKey = new YoungGenerationMap<string, Job>();
   readonly #byLease = new YoungGenerationMap<string, Job>();
@@ -134,8 +137,9 @@ export class PollQueue {
   #waitingPolls = 0;
   #sequence = 0;
 
-  constructor(clock: Clock, hasTestClock = false) {
+  constructor(clock: Clock, hasTestClock = false, localSettings?: LocalWorkers['jobSettings']) {
     this.#clock = clock;
+    this.#localSettings = localSettings;
     this.heartbeats = new HeartbeatTracker(clock);
     // A test clock skips time, which is no stall, so the detector does not see it move.
     this.stalls = new StallDetector(hasTestClock ? { monotonicMs: () => 0 } : clock);
@@ -160,7 +164,8 @@ export class PollQueue {
   }
 
   settingsOf(receiver: string, jobType: string): JobSettings | undefined {
-    return this.#queues.get(receiver)?.groups.settingsOf(jobType);
+    const polled = this.#queues.get(receiver)?.groups.settingsOf(jobType);
+    return polled ?? this.#localSettings?.get(receiver)?.find(({ job }) => job === jobType);
   }
 
   /** Includes the slots that pending claims of any type have reserved, because the scheduler subtracts all claims. */

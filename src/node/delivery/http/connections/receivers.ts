@@ -2,6 +2,7 @@ import type { Duplex } from 'node:stream';
 import { Client } from 'undici';
 import type { Clock, Timer } from '../../../../lib/base/clock.ts';
 import { formatReceiverUrl } from '../../../../tasks/callbacks/receiver.ts';
+import type { JobSettings } from '../../../../tasks/jobs/job-settings.ts';
 import type { ConnectedWorkers } from '../../../rpc/messages.ts';
 import { SENDER_LIMITS } from '../limits.ts';
 import { installHeadNormalizer, type ResponseHeadNormalizer } from '../responses/response.ts';
@@ -23,7 +24,7 @@ const NEVER_MS = 1_000_000_000;
 type WorkersListener = (receiver: string, didCapacityChange: boolean) => void;
 
 /** The read-only view of `ReceiverRegistry`: which workers are connected to this node. */
-export type LocalWorkers = Pick<ReceiverRegistry, 'onChanged' | 'workers' | 'slotsOf'>;
+export type LocalWorkers = Pick<ReceiverRegistry, 'onChanged' | 'workers' | 'slotsOf' | 'jobSettings'>;
 
 /**
  * The workers that run in the process of this node, and are connected to it by in-memory streams. Each connection
@@ -34,6 +35,8 @@ export class ReceiverRegistry {
   readonly #open = new Map<string, Set<WorkerConnection>>();
   /** Per name: since when at least one worker has been connected. */
   readonly #sinceMs = new Map<string, number>();
+  /** Per name: what the app that has started last declares. */
+  readonly jobSettings = new Map<string, readonly JobSettings[]>();
   isClosed = false;
   readonly #listeners: WorkersListener[] = [];
 
