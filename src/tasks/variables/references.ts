@@ -3,7 +3,6 @@
  * `${run:date}` with nothing. Every pattern here reads a text in linear time.
  */
 
-import { isReceiverUrl } from '../callbacks/receiver.ts';
 import type { VARIABLE_SCOPES } from '../fields/choices.ts';
 import type { Callback } from '../task.ts';
 
@@ -63,10 +62,6 @@ function parseReference(text: string, expression: string, closingBrace: string |
 
 /** Whether the text has a reference, valid or not. */
 export const hasReference = (text: string): boolean => text.search(REFERENCE) !== -1;
-
-/** Whether a worker gets variables, as the runner of a crontab does. They can only be in the headers. */
-export const hasWorkerVariables = ({ url, headers }: CallbackTexts, scope: VariableScope): boolean =>
-  scope === 'all' && isReceiverUrl(url) && Object.values(headers).some(hasReference);
 
 export function* findReferences(text: string): Generator<Reference & { readonly index: number }> {
   for (const { 0: whole, 1: expression = '', 2: closingBrace, index } of text.matchAll(REFERENCE))
