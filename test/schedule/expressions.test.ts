@@ -138,6 +138,21 @@ test('a mistake in joined expressions is refused at its position', () => {
   assert.equal(mustRejectSchedule('@daily; 0 9 * * *', moved).part, 'otherwise');
 });
 
+test('a wrong separator is refused with the schedule that was meant', () => {
+  for (const [text, meant] of [
+    ['0 9 * * 1;6', '0 9 * * 1,6'],
+    ['0 9;11 * * MON;SAT', '0 9,11 * * MON,SAT'],
+    ['0 9 * * 1-5;', '0 9 * * 1-5'],
+    ['@daily; 0 9 * * 1-5; ', '@daily; 0 9 * * 1-5'],
+    ['@manual;', '@manual'],
+    ['0 9 * * 1-5\n0 11 * * 6\n', '0 9 * * 1-5; 0 11 * * 6'],
+    ['0 9 * * 1-5, 0 11,12 * * 6', '0 9 * * 1-5; 0 11,12 * * 6'],
+    ['0 9 * * 1-5 | @weekly', '0 9 * * 1-5; @weekly'],
+    ['0 9 * * Mon, Wed', '0 9 * * Mon,Wed'],
+  ] as const)
+    assert.deepEqual(mustRejectSchedule(text).instead, [meant], text);
+});
+
 test('a suggestion or a warning for one expression keeps the others', () => {
   assert.deepEqual(mustRejectSchedule('@daily; 0 9 * * MONDAY').instead, ['@daily; 0 9 * * MON']);
   assert.equal(mustRejectSchedule('@daily; cron(0 9 1 1 ? 2030)').instead, undefined);

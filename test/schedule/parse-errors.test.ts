@@ -18,7 +18,7 @@ const CASES: readonly (readonly [string, ScheduleRefusalCode, number])[] = [
   ['* * * *', 'schedule_field_count', 7],
   ['0 0 12 * * ? 2027', 'schedule_field_count', 13],
   ['hello world', 'schedule_field_count', 11],
-  ['* * * * *\n* * * * *', 'schedule_field_count', 12],
+  ['* * * * *\n* * * * *', 'schedule_field_count', 9],
   ['*/70 * * * *', 'schedule_field', 2],
   ['*/0 * * * *', 'schedule_field', 2],
   ['*/ * * * *', 'schedule_field', 2],
