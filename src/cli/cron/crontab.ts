@@ -8,6 +8,7 @@ import { normalizeScheduleText } from '../../schedule/normalize-text.ts';
 import {
   CRONTAB_YEAR,
   countTimeFields,
+  findJoinedFields,
   findLineProblem,
   isTruncatedByPercent,
   parseAssignment,
@@ -154,9 +155,11 @@ function readEntry(
   if (/^@after\b/i.test(entry)) return refused(AFTER_MACRO_MESSAGE);
   const isMacro = entry.startsWith('@');
   const fieldCount = isMacro ? (/^@every\s/i.test(entry) ? 2 : 1) : countTimeFields(entry);
+  const [fields, rest] = splitLeadingWords(entry, fieldCount);
+  const joined = findJoinedFields(fields, rest);
+  if (joined !== null) return refused(joined);
   if (fieldCount > 5 && dialect === 'cron')
     return refused('a line has five time fields. For seconds or a year, use --dialect supercronic');
-  const [fields, rest] = splitLeadingWords(entry, fieldCount);
   const words = normalizeScheduleText(fields).trim().split(' ');
   const year = fieldCount > 5 ? (words.pop() ?? '') : '*';
   if (!CRONTAB_YEAR.test(year))

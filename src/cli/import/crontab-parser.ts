@@ -343,13 +343,17 @@ function resolveSixFields(six: string, command: string): ParsedLine {
   );
 }
 
-const taskLine = (schedule: string, command: string, written = command, hasYear = false): ParsedLine => ({
-  kind: 'task',
-  schedule: normalizeScheduleText(schedule).trim(),
-  command,
-  written,
-  hasYear,
-});
+function taskLine(schedule: string, command: string, written = command, hasYear = false): ParsedLine {
+  const problem = findJoinedFields(schedule, written);
+  if (problem !== null) return rejectLine(problem);
+  return { kind: 'task', schedule: normalizeScheduleText(schedule).trim(), command, written, hasYear };
+}
+
+/** In `0 9 * * 1-5; 0 11 * * 6 COMMAND`, the second expression would become part of the command. */
+export const findJoinedFields = (fields: string, rest: string): string | null =>
+  fields.includes(';') || rest.startsWith(';')
+    ? 'a line cannot join expressions with ";": write one line for each'
+    : null;
 
 /** Returns the first `count` words, joined by single spaces, and the rest of the line unchanged. */
 export function splitLeadingWords(content: string, count: number): readonly [string, string] {

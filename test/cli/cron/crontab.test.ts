@@ -17,6 +17,12 @@ import { createTemporaryDirectory, runCliInProcess } from '../cli-harness.ts';
 
 const parse = (lines: readonly string[], syntax = {}) => parseCrontab(lines.join('\n'), { dialect: 'cron', ...syntax });
 
+test('a line with several expressions is refused, but its command may contain a semicolon', () => {
+  for (const line of ['0 9 * * 1-5; 0 11 * * 6 a', '0 9 * * 1-5 ; 0 11 * * 6 a', '@daily;@hourly a'])
+    assert.match(parse([line]).errors[0]?.reason ?? '', /one line for each/, line);
+  assert.deepEqual(parse(['@manual a; b', '0 9 * * * a;b']).errors, []);
+});
+
 test('a variable applies to the lines below it, and a percent sign starts the input', () => {
   const { entries, errors } = parse(['@reboot a', 'A = " x "', 'CRON_TZ=Asia/Tokyo', '0 3 * * * date +\\%F%one%two']);
   assert.deepEqual(errors, []);

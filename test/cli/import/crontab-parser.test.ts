@@ -26,6 +26,10 @@ describe('parseCrontabFile', () => {
       { line: 4, timezone: null, schedule: '@reboot', command: 'start' },
     ]);
   });
+  test('a line with several expressions is rejected', () => {
+    for (const line of ['0 9 * * 1-5; 0 11 * * 6 a', '0 9 * * 1-5 ; 0 11 * * 6 a', '@daily; @hourly a'])
+      assert.match(parseErrors(line).join(), /one line for each/, line);
+  });
   test('"+" and "#L" are part of the day of the week, also after seconds', () => {
     const schedules = ['0 9 12-18 * +SAT', '0 9 * * fri#l', '30 0 9 12-18 * +sat', '30 0 9 * * FRI#L'];
     const tasks = parseTasks(schedules.map((schedule) => `${schedule} reboot`).join('\n'));
