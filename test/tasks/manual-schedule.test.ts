@@ -44,7 +44,7 @@ test('@manual reopens a task that has reached max_runs', () => {
 test('a manual task can be paused and resumed, and gets its times back without catching up', () => {
   const given = new Scenario().create({ schedule: '@manual' });
   assert.equal(given.when({ type: 'PauseTask', version: null }), null);
-  assert.match(given.when({ type: 'RunTask', version: null })?.message ?? '', /paused/);
+  assert.equal(given.when({ type: 'RunTask', version: null })?.message, 'the task is paused: resume it first');
   assert.equal(given.when({ type: 'ResumeTask', version: null }), null);
   assert.equal(given.when({ type: 'SkipRun', version: null, dueAtMs: START_MS })?.code, 'run_not_next');
   assert.equal(given.after(3_630_000).when(reschedule('* * * * *')), null);

@@ -9,5 +9,7 @@ interface ListedTask {
 }
 
 /** Any other task completes once it has neither a next run nor an open one. That also reveals an inherited `@manual`. */
-export const runsByHand = ({ state, schedule, next_at, open_executions }: ListedTask): boolean =>
-  state === 'scheduled' && next_at === null && (open_executions === 0 || schedule === '@manual');
+export const runsByHand = ({ state, schedule = '', next_at, open_executions }: ListedTask): boolean =>
+  next_at === null &&
+  state !== 'cancelled' &&
+  (/@manual\W*$/i.test(schedule) || (state === 'scheduled' && open_executions === 0));

@@ -71,6 +71,16 @@ test('a manual task outlasts a restart and retention, never runs by itself, and 
     }
   }));
 
+test('every spelling of @manual is listed as "by hand", also during a run', () =>
+  withWorld(async (world) => {
+    for (const [key, schedule] of Object.entries({ a: '@MANUAL', b: '@manual Europe/Berlin' })) {
+      await put(world, key, { schedule });
+      world.targets.behaviours.set(key, 'slower');
+      await run(world, 'task', 'run', `key:${key}`);
+    }
+    assert.equal((await run(world, 'task', 'list')).match(/by hand .* attempting/g)?.length, 2);
+  }));
+
 test('the advice for a failed manual chain runs it to its end', () =>
   withWorld(async (world) => {
     await put(world, 'a', { schedule: '@manual' });
@@ -129,6 +139,7 @@ test('apply takes no manual task for a duplicate, and renames one with --prune',
     const id = await apply('first', '@manual');
     assert.match(String(id), /^\d+$/);
     assert.equal(await apply('renamed', '@manual', '--prune'), id);
+    await ask(world, 'POST', `${pathOf('renamed')}/pause`);
     assert.match(String(await apply('second', '@manual')), /^\d+$/);
     assert.match(String(await apply('timed', '0 9 * * *; 0 11 * * 6')), /^\d+$/);
     assert.match(String(await apply('twice', '0 11 * * 6; 0 9 * * *')), /"timed" .* both would run/);
