@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
 import type { Preview, Task } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
@@ -12,6 +13,14 @@ interface ScheduleTextProps {
   /** The node's description of the schedule, which includes the time zone. */
   readonly words?: string | undefined;
 }
+
+/** A line breaks inside this part of a schedule only if the part does not fit on a line of its own. */
+const Unbroken = ({ isFirst, children }: { readonly isFirst: boolean; readonly children: ComponentChildren }) => (
+  <>
+    {isFirst ? '' : ' '}
+    <span>{children}</span>
+  </>
+);
 
 /** Shows an expression with its description or time zone, or the time of a one-off schedule. */
 export function ScheduleText({ task, words }: ScheduleTextProps) {
@@ -29,11 +38,14 @@ export function ScheduleText({ task, words }: ScheduleTextProps) {
   return (
     <span class="schedule">
       <code>
-        {task.schedule.split(' ').map((part, at) => (
-          <>
-            {at === 0 ? '' : ' '}
-            <span>{part}</span>
-          </>
+        {task.schedule.split(/(?<=;)\s/).map((expression, at) => (
+          <Unbroken key={at} isFirst={at === 0}>
+            {expression.split(' ').map((field, at) => (
+              <Unbroken key={at} isFirst={at === 0}>
+                {field}
+              </Unbroken>
+            ))}
+          </Unbroken>
         ))}
         {isInherited ? ` ${upstream}` : null}
       </code>
