@@ -25,6 +25,13 @@ interface Wait {
   readonly run: ModelRun;
 }
 
+/** A run that gives way is missed instead of skipped only if both it and a later run were opened late. */
+const isOverlapReason = ({ task, run }: Wait, reason: DueTimesSkipped['reason']): boolean =>
+  reason === 'overlap' ||
+  (reason === 'no_sender' &&
+    run.isOpenedLate === true &&
+    listScheduledRuns(task).some(({ dueAtMs, isOpenedLate }) => dueAtMs > run.dueAtMs && isOpenedLate));
+
 /** Checks when a waiting run starts, and when it ends without a start (U2 to U5). */
 export class ReleaseChecker extends InvariantChecker {
   readonly counts = {
@@ -167,7 +174,7 @@ export class ReleaseChecker extends InvariantChecker {
     const { overlap } = task.definition;
     assertRule(
       !run.hasAttempt &&
-        reason === (overlap === 'allow' ? 'no_room' : 'overlap') &&
+        (overlap === 'allow' ? reason === 'no_room' : isOverlapReason({ task, run }, reason)) &&
         isSupersedable({ task, run }, atMs + CONCURRENT_MS),
       'Satisfied Is Released',
       () => `${formatRun(task, run)} is skipped for ${reason} by the release of a later run`,
@@ -215,7 +222,7 @@ export class ReleaseChecker extends InvariantChecker {
         'Skipped Only If Blocked',
         () => `${label}, although its upstream tasks stand at [${listStandings(this.model, { task, run }, atMs)}]`,
       );
-    } else if (reason === 'overlap') {
+    } else if (isOverlapReason({ task, run }, reason)) {
       this.counts.overlapSkips += 1;
       const isSuperseded = hasLaterRun({ task, run }) && (overlap !== 'allow' || misfire !== 'all');
       const isBusy = overlap === 'skip' && (this.#busyUntilMs.get(task) ?? 0) >= atMs - CONCURRENT_MS;

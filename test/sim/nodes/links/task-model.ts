@@ -34,6 +34,8 @@ export interface ModelRun extends Occurrence, Pick<Execution, 'run' | 'execution
   /** The time from which its `start_within` counts, once it is released. */
   readyAtMs?: number;
   releasedAtMs?: number;
+  /** A scheduled run that was opened more than `LATE_MS` after its due time. */
+  isOpenedLate?: boolean;
   /** When its request ended, and when the log recorded that. */
   success?: { readonly endedAtMs: number; readonly recordedAtMs: number };
   hasAttempt: boolean;
@@ -282,9 +284,11 @@ function applyTaskEvent(task: ModelTask, event: TaskEvent, atMs: number): void {
       if (event.dropped !== 'excluded') addSkipped(task, event.occurrences);
       return;
     case 'ExecutionClaimed':
-    case 'ExecutionOpened':
-      addRun(task, event, 'schedule', event.scheduledAtMs, event.type === 'ExecutionOpened');
+    case 'ExecutionOpened': {
+      const run = addRun(task, event, 'schedule', event.scheduledAtMs, event.type === 'ExecutionOpened');
+      run.isOpenedLate = atMs - event.scheduledAtMs > LATE_MS;
       return;
+    }
     case 'ExecutionRequested':
       addRequestedRun(task, event, atMs);
       return;
