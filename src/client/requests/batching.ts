@@ -148,7 +148,9 @@ function createBatcher<Created>(
   function flush(context: unknown, shared?: JobCallOptions): void {
     const flushed = pendingByContext.get(context) ?? [];
     pendingByContext.delete(context);
-    for (const batch of splitIntoBatches(flushed, CREATE_BATCH_SIZE)) void sendBatch(batch, shared);
+    // One header says for a whole request whether its jobs have their definition.
+    for (const group of [flushed.filter((one) => one.isDefined), flushed.filter((one) => !one.isDefined)])
+      for (const batch of splitIntoBatches(group, CREATE_BATCH_SIZE)) void sendBatch(batch, shared);
   }
 
   async function sendBatch(creations: readonly PendingCreate<Created>[], shared?: JobCallOptions): Promise<void> {

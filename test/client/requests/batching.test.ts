@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { connect, type NewTask, XcronError } from '../../../src/client/client.ts';
+import { connect, defineJob, type NewTask, XcronError } from '../../../src/client/client.ts';
 import { problemResponse, startFakeNode } from '../../cli/cli-harness.ts';
 import { connectTestClient } from '../test-client.ts';
 
@@ -95,6 +95,22 @@ test('the outcome of a batched job stays unknown if its retry is not executed', 
   await Promise.all([
     assert.rejects(xcron.enqueue({ app: 'shop', job: 'mail' }), { code: 'outcome_unknown' }),
     assert.rejects(xcron.enqueue({ app: 'shop', job: 'mail' }), { code: 'unauthorized' }),
+  ]);
+});
+
+test('jobs with and without their definition do not share a request', async (t) => {
+  const listJobs = (body: string): string[] => JSON.parse(body).jobs.map(({ job }: { job: string }) => job);
+  const node = await startFakeNode(t, ({ body }) => ({
+    status: 200,
+    body: JSON.stringify({ items: listJobs(body).map(() => ({ id: '1' })) }),
+  }));
+  const xcron = connect({ url: node.url });
+  const app = xcron.app('shop', { refund: defineJob('refund', { run: () => {} }) });
+  await Promise.all([1, 2].flatMap(() => [app.refund.enqueue(), xcron.enqueue({ app: 'shop', job: 'mail' })]));
+  const sent = node.requests.map(({ body, headers }) => [listJobs(body).join(), headers['xcron-jobs-defined']]);
+  assert.deepEqual(sent.sort(), [
+    ['mail,mail', undefined],
+    ['refund,refund', 'true'],
   ]);
 });
 
