@@ -38,9 +38,10 @@ const DEFAULTS: Omit<JobSettings, 'job'> = { retry: DEFAULT_RETRY_POLICY, delive
 const isDefault = (settings: Omit<JobSettings, 'job'>, member: Setting): boolean =>
   settings[member] === undefined || JSON.stringify(settings[member]) === JSON.stringify(DEFAULTS[member]);
 
-/** A test notification keeps its single attempt. */
-const isNewNotification = ({ version, definition }: Task): boolean =>
-  version === 1 && definition.tags.includes(NOTIFICATION_TAG) && isDefault(definition, 'retry');
+/** A test notification keeps its single attempt. A notification that has changed is new until its run is claimed. */
+const isNewNotification = ({ version, lastScheduledAtMs, definition }: Task): boolean =>
+  definition.tags.includes(NOTIFICATION_TAG) &&
+  (version === 1 ? isDefault(definition, 'retry') : lastScheduledAtMs === null);
 
 /**
  * Gives a job that was enqueued without its definition, or a notification that names a job, the settings that the

@@ -141,6 +141,32 @@ for (const [deadline, expected] of Object.entries({ '6h': '6h', '5m': '1h' }))
     assert.equal((await read(id)).deadline, expected);
   });
 
+const CHANGES: Record<string, readonly (readonly ['POST' | 'PATCH', string, object?])[]> = {
+  'a pause': [
+    ['POST', '/pause'],
+    ['POST', '/resume'],
+  ],
+  'an edit of its retries': [['PATCH', '', { retry: { attempts: 5 } }]],
+};
+for (const [change, calls] of Object.entries(CHANGES))
+  test(`a notification takes the settings of its job after ${change}, but not again once it has started`, async (t) => {
+    const { create, request, take, declare, poll, toResult, clock, read, readRun } = await start(t);
+    await create({ callback: { url: 'xcron://shop/work' }, on_failure: { url: 'xcron://mail/send' } });
+    await poll({ receiver: 'shop', results: [toResult(await take({ receiver: 'shop' }), 422)] });
+    await clock.advance(1_000);
+    const [{ id }] = (await request('GET', '/v1/tasks?tag=xcron:notice')).json.items;
+    for (const [method, path, json] of calls)
+      assert.equal((await request(method, `/v1/tasks/${id}${path}`, json && { json })).status, 200);
+    const worker = declare({ delivery: 'at_most_once', priority: 5 });
+    const job = await take(worker);
+    await request('PATCH', `/v1/tasks/${id}`, { json: { priority: 3 } });
+    await poll({ results: [toResult(job, 500)] });
+    assert.equal((await readRun(id)).state, 'failed');
+    await request('POST', `/v1/tasks/${id}/run`);
+    await take(worker);
+    assert.equal((await read(id)).priority, 3);
+  });
+
 test('during a rolling upgrade, a job is accepted without the field that the previous release lacks', async (t) => {
   const clock = createManualClock(Date.UTC(2027, 0, 1));
   const cluster = startMemoryCluster(['n1'], clock, undefined, OLDEST_RUNNING_LEVEL);
