@@ -86,6 +86,17 @@ test("no write can name a setting, or change the request that goes to the node's
   }
 });
 
+test('the dead letter of an alert is found by the URL that the caller reads, and by no hidden one', async (t) => {
+  const { origin, call, stop, alert } = await setUp(t, 404);
+  const count = async (target: string) =>
+    JSON.parse((await call('GET', `/v1/dead-letters/groups?target=${encodeURIComponent(target)}`)).text).items.length;
+  try {
+    assert.deepEqual([await count(alert.callback.url), await count(`${origin}/private`)], [1, 0]);
+  } finally {
+    await stop();
+  }
+});
+
 test('level 19 stores the URL for the previous release, and that alert is sent after the upgrade', async (t) => {
   const { chat, origin, call, restart, stop, alert } = await setUp(t, 404, { feature_level: 19 });
   try {
@@ -135,6 +146,8 @@ test('a success at one alert URL does not end the outage of another on the same 
     for (let second = 0; second < 60 && (await listDown()).length === 0; second += 1);
     const [down] = await listDown();
     assert.match(down.target, /\/\*\/on-failure-url$/);
+    const { items } = JSON.parse((await call('GET', `/v1/tasks?tag=xcron:notice&target=${down.target}`)).text);
+    assert.ok(items.some(({ id }) => id === alert.id));
     const shown = await runCliInProcess(['task', 'show', alert.id, '--server', getUrl()], { XCRON_API_TOKEN: TOKEN });
     assert.match(shown.out, /has been down since/);
     await call('POST', '/v1/notifications/test', { on: 'target' });

@@ -64,12 +64,13 @@ export function matchesFailureFilter(
   }: Omit<FailureFilter, keyof NameFilter> & NameFilter,
 ): boolean {
   const { taskId, definition } = task;
+  const { namespace, callback } = definition;
   return (
     (task_id === undefined || taskId === task_id) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     matchesNameFilter(definition, { app, job, name, wholeName }) &&
     // The URL is already masked for the caller, so the path of a notification counts too.
-    (target === undefined || resolveCallbackUrl({ ...definition, tags: [] }).startsWith(target)) &&
+    (target === undefined || resolveCallbackUrl({ namespace, callback }).startsWith(target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || destinationOf(definition).target === origin)
   );
