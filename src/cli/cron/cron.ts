@@ -52,10 +52,12 @@ export async function runCron(
   if (hasServer && options.app === undefined) refuse('with a server, --app is required: one app is one crontab');
   if (!new RegExp(APP_PATTERN).test(app) || app.length > APP_CHARS_MAX)
     refuse(`--app must be up to ${APP_CHARS_MAX} lowercase letters, digits and hyphens`);
-  await openCommandStreams('', [{ write() {}, flush() {} }], async () => {}).then(
-    (streams) => streams.release(),
-    ({ message }: Error) => refuse(`commands need the program mkfifo, and a writable TMPDIR or /dev/shm: ${message}`),
-  );
+  // A dry run starts no command, and may run in a CI job that could not.
+  if (!options.dryRun)
+    await openCommandStreams('', [{ write() {}, flush() {} }], async () => {}).then(
+      (streams) => streams.release(),
+      ({ message }: Error) => refuse(`commands need the program mkfifo, and a writable TMPDIR or /dev/shm: ${message}`),
+    );
   const node = hasServer ? checkServer(options, context) : await checkEmbeddedNode(options, context);
   const mailProblem = crontab.ok && node?.sendmail === 'needed' && findMailProblem(crontab.value.lines, environment);
   if (mailProblem && node.isNew) refuse(mailProblem);
