@@ -46,7 +46,7 @@ export function startProjectionThread(): ProjectionThread {
   });
   worker.unref();
   let failure: Error | null = null;
-  worker.once('error', (error) => {
+  worker.once('error', (error: Error) => {
     failure = error;
   });
   return {
