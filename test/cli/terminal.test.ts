@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatProgress, formatProgressBar } from '../../src/cli/terminal.ts';
 import { findClosestName } from '../../src/lib/text/did-you-mean.ts';
 import { formatTable } from '../../src/lib/text/table.ts';
@@ -9,18 +9,21 @@ import { prettyPrintLogLine } from '../../src/server/node-log.ts';
 import { anyCharacter } from '../support/any-character.ts';
 import { randomizedTest } from '../support/randomized.ts';
 
-randomizedTest('escapeControlCharacters escapes terminal control characters and leaves plain text unchanged', () => {
-  assert.equal(
-    escapeControlCharacters('\u001b]0;x\u0007\n\u009b\u202e\u2028'),
-    '\\u{1b}]0;x\\u{7}\\n\\u{9b}\\u{202e}\\u{2028}',
-  );
-  assert.equal(escapeControlCharacters('{"s":"\\u00e9 ü 日本 🎉"}'), '{"s":"\\u00e9 ü 日本 🎉"}');
-  fc.assert(
-    fc.property(fc.string({ unit: anyCharacter }), (text) => {
-      assert.doesNotMatch(escapeControlCharacters(text), /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/u);
-    }),
-  );
-});
+randomizedTest(
+  'escapeControlCharacters escapes terminal control characters and leaves plain text unchanged',
+  async () => {
+    assert.equal(
+      escapeControlCharacters('\u001b]0;x\u0007\n\u009b\u202e\u2028'),
+      '\\u{1b}]0;x\\u{7}\\n\\u{9b}\\u{202e}\\u{2028}',
+    );
+    assert.equal(escapeControlCharacters('{"s":"\\u00e9 ü 日本 🎉"}'), '{"s":"\\u00e9 ü 日本 🎉"}');
+    await fc.assert(
+      fc.property(fc.string({ unit: anyCharacter }), (text) => {
+        assert.doesNotMatch(escapeControlCharacters(text), /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/u);
+      }),
+    );
+  },
+);
 
 test('truncateText never splits a surrogate pair', () => {
   assert.equal(truncateText('abc', 3), 'abc');

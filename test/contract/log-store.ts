@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { Configuration, Entry, EntryKind, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
 import { type LogStore, StorageFailed } from '../../src/store/log/log-store.ts';
@@ -284,8 +284,8 @@ export function logStoreContract(name: string, create: () => LogStoreUnderTest):
       assert.deepEqual(store.read(1, EVERYTHING), logEntries(1, 5));
     });
 
-    randomizedTest('any Unicode text round-trips through the log, however it is split into writes', () => {
-      fc.assert(
+    randomizedTest('any Unicode text round-trips through the log, however it is split into writes', async () => {
+      await fc.assert(
         fc.property(
           fc.array(fc.array(fc.string({ unit: anyCharacter, maxLength: 40 }), { maxLength: 6 }), { maxLength: 8 }),
           (writes) => {

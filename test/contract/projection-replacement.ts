@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
 import type { Configuration } from '../../src/raft/types.ts';
 import { type LastIncluded, StorageRefused } from '../../src/store/log/log-store.ts';
 import type { Projection, ProjectionStart } from '../../src/store/state/projection.ts';
 import { applyEntry } from '../../src/tasks/log/entry.ts';
 import { createMemoryLogDisk, openMemoryLogStore } from '../sim/memory/memory-log-store.ts';
-import { historyOf, historySteps } from '../store/projection-history.ts';
+import { drawHistory } from '../store/projection-history.ts';
 import type { DeclareTest } from '../support/randomized.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { Scenario } from '../tasks/scenario.ts';
@@ -38,9 +37,8 @@ export function projectionReplacementContract(
     };
 
     declareTest('a snapshot replaces the state, including unflushed changes and a running flush (§7)', async () => {
-      const steps = (seed: number) => fc.sample(historySteps(1), { numRuns: 500, seed }).flat();
-      const localHistory = historyOf(steps(11));
-      const remoteHistory = historyOf(steps(12));
+      const localHistory = await drawHistory(500, 11);
+      const remoteHistory = await drawHistory(500, 12);
       const snapshotHistory = remoteHistory.slice(0, 60);
       assert.ok(localHistory.length > 20 && remoteHistory.length > 70);
       const state = new InMemoryEntities();
@@ -97,9 +95,8 @@ export function projectionReplacementContract(
     declareTest(
       'a flush requested while a snapshot replaces the state writes none of the old state into the new one (I4)',
       async () => {
-        const steps = (seed: number) => fc.sample(historySteps(1), { numRuns: 500, seed }).flat();
-        const localHistory = historyOf(steps(11)).slice(0, 20);
-        const snapshotHistory = historyOf(steps(12)).slice(0, 60);
+        const localHistory = (await drawHistory(500, 11)).slice(0, 20);
+        const snapshotHistory = (await drawHistory(500, 12)).slice(0, 60);
         const stateOf = async (entries: typeof localHistory) => ({
           index: entries.length,
           hash: await referenceHash(entries),

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { Configuration } from '../../src/raft/types.ts';
 import type { LastIncludedSource } from '../../src/store/log/log-store.ts';
@@ -186,7 +186,7 @@ export function projectionContract(name: string, runs: number, create: Create, d
           { maxLength: 80, size: 'max' },
         );
         await fc.assert(
-          fc.asyncProperty(
+          fc.property(
             interruptedSteps.map((all) => all.filter(({ step }) => step !== undefined)),
             async (all) => {
               await projection.close({ flush: false });

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import fc from 'fast-check';
 import { InvariantBroken } from '../../src/lib/base/invariant.ts';
 import type { SnapshotMetadata } from '../../src/raft/messages.ts';
 import type { Configuration, InstanceId, MemberId, NodeId } from '../../src/raft/types.ts';
@@ -14,7 +13,7 @@ import {
 } from '../../src/store/snapshots/snapshot-store.ts';
 import type { Projection } from '../../src/store/state/projection.ts';
 import { applyEntry, type EntryContent } from '../../src/tasks/log/entry.ts';
-import { historyOf, historySteps } from '../store/projection-history.ts';
+import { drawHistory } from '../store/projection-history.ts';
 import { InMemoryEntities } from '../tasks/in-memory-entities.ts';
 import { logEntry } from './log-store.ts';
 import { applyToProjection, referenceHash } from './projection.ts';
@@ -39,7 +38,7 @@ const VOTE = 'n1/a' as MemberId;
 const configuration: Configuration = {
   members: [{ nodeId: 'n1' as NodeId, instance: 'a' as InstanceId, kind: 'voter' }],
 };
-const HISTORY = historyOf(fc.sample(historySteps(1), { numRuns: 300, seed: 21 }).flat());
+const HISTORY = await drawHistory(300, 21);
 const SNAPSHOT_INDEX = 40;
 
 /** Appends `HISTORY` to the log up to `index`, and applies it. */

@@ -132,8 +132,9 @@ describe('the lint rule implementations', () => {
     ['test/raft/a.test.ts', 'test.skip(name, f)'],
     ['test/raft/a.test.ts', 'test(name, { skip: slow }, f)'],
     ['test/raft/a.test.ts', 'const random = Math.random;'],
-    ['test/raft/a.test.ts', 'fc.assert(property);'],
-    ['test/raft/a.test.ts', 'fc.sample(task, 10);'],
+    ['test/raft/a.test.ts', 'await fc.assert(property);'],
+    ['test/raft/a.test.ts', 'await fc.sample(task, { numRuns: 10 });'],
+    ['test/raft/a.test.ts', 'const tasks = fc.sample(task, { seed });'],
     ['test/raft/a.test.ts', 'const before = process.cpuUsage();'],
     ['test/raft/a.test.ts', 'assert.ok(performance.now() < deadlineMs);'],
     ['test/checks/a.test.ts', 'const isFast = Date.now() - startedAtMs < 100;'],
@@ -146,6 +147,13 @@ describe('the lint rule implementations', () => {
     test(`the forbidden-pattern rule allows ${source}`, () =>
       assertNoProblems(findForbiddenPatterns('src/raft/a.ts', source)));
   }
+  test('the forbidden-pattern rule rejects a property that is neither awaited nor returned', () => {
+    const check = (call: string) =>
+      findForbiddenPatterns('test/raft/a.test.ts', `import '../support/randomized.ts';\n${call}`);
+    for (const call of ['fc.assert(', 'void fc.assert(property);', 'properties.forEach((one) => fc.assert(one));'])
+      assert.match(check(call).join(), /:2 says fc\.assert: .*`await` or `return`/, call);
+    for (const call of ['await fc.assert(', 'return fc.assert(property);']) assertNoProblems(check(call));
+  });
   test('the removal rule detects recursive deletes in code and in shell commands', () => {
     const removeCommand = `${'r'}m -rf "$folder"`;
     const removals: readonly (readonly [path: string, source: string])[] = [

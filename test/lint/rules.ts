@@ -27,6 +27,11 @@ const FORBIDDEN_IN_CODE: readonly (readonly [RegExp, string])[] = [
   [/\bas\s+any\b|[:<,|&=]\s*any\b\s*[>,;)|&[=\]}]/, '`any` switches the compiler off'],
   [/(?<![.\w$])(?:const\s+|declare\s+)*enum\s+[A-Z]/, 'an enum is no erasable syntax: `as const` and a union'],
   [/(?<![.\w$])(?:namespace|module)\s+[\w.]+\s*\{/, 'a namespace is no erasable syntax: a module'],
+  // An arrow function without `return` does not count, because a caller such as `forEach` would drop its result.
+  [
+    /(?<!\b(?:await|return) )\bfc\.(?:assert|sample|statistics)\b/,
+    'the test would end before its property: put `await` or `return` before the call',
+  ],
 ];
 
 /** Comments must not disable the compiler or the linter. */
@@ -59,7 +64,7 @@ const UNSEEDED_RANDOM = [
   'a test has a fixed seed: use createTestRandom in test/support/seeds.ts',
 ] as const;
 const UNSEEDED_PROPERTY = [
-  /\bisThorough \?|\bfc\.(?:assert|check)\b|\bfc\.sample\b(?!.*\bseed\b)/,
+  /\bisThorough \?|\bfc\.assert\b|\bfc\.sample\b(?!.*\bseed\b)/,
   'a test has a fixed seed and a thorough run: declare it with randomizedTest in test/support/randomized.ts',
 ] as const;
 

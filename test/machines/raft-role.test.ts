@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RaftRoleEvent } from '../../machines/raft-role.ts';
 import { createRoleSnapshot, type RaftRole, type RoleSnapshot, roleOf, transitionRole } from '../../src/raft/role.ts';
 import { randomizedTest } from '../support/randomized.ts';
@@ -150,47 +150,50 @@ test('a leader emits stepDown and clears its leader field on every transition ou
   assert.equal(removed.snapshot.context.leader, null);
 });
 
-randomizedTest('I8: for any event sequence, the term never decreases and the vote never changes within a term', () => {
-  const member = fc.constantFrom('a/1', 'b/1', 'c/1');
-  const event: fc.Arbitrary<RaftRoleEvent> = fc.oneof(
-    fc.constantFrom<RaftRoleEvent>(
-      { type: 'ELECTION_DUE' },
-      { type: 'PRE_VOTES_WON' },
-      { type: 'VOTES_WON' },
-      { type: 'QUORUM_LOST' },
-      { type: 'PROPOSED' },
-      { type: 'PROMOTED' },
-      { type: 'DEMOTED' },
-      { type: 'CAMPAIGN_NOW' },
-      { type: 'LOG_LOST' },
-      { type: 'CAUGHT_UP' },
-      { type: 'REMOVED' },
-    ),
-    fc.record({ type: fc.constant('HIGHER_TERM' as const), term: fc.nat(12), leader: fc.option(member) }),
-    fc.record({ type: fc.constant('LEADER_SEEN' as const), leader: member }),
-    fc.record({ type: fc.constant('VOTE_GRANTED' as const), candidate: member }),
-  );
-  fc.assert(
-    fc.property(fc.constantFrom<RaftRole>(...ROLES), fc.array(event), (role, events) => {
-      let snapshot = snapshotIn(role);
-      const votes = new Map<number, string>();
-      for (const next of events) {
-        const before = snapshot.context;
-        const transitioned = transitionRole(snapshot, next);
-        snapshot = transitioned.snapshot;
-        const { term, votedFor } = snapshot.context;
-        assert.ok(term >= before.term);
-        const changed = term !== before.term || votedFor !== before.votedFor;
-        const persisted = transitioned.actions.find((action) => action.type === 'persistHardState');
-        if (changed) assert.deepEqual(persisted?.params, { term, votedFor });
-        if (votedFor !== null) {
-          assert.equal(votes.get(term) ?? votedFor, votedFor);
-          votes.set(term, votedFor);
+randomizedTest(
+  'I8: for any event sequence, the term never decreases and the vote never changes within a term',
+  async () => {
+    const member = fc.constantFrom('a/1', 'b/1', 'c/1');
+    const event: fc.Arbitrary<RaftRoleEvent> = fc.oneof(
+      fc.constantFrom<RaftRoleEvent>(
+        { type: 'ELECTION_DUE' },
+        { type: 'PRE_VOTES_WON' },
+        { type: 'VOTES_WON' },
+        { type: 'QUORUM_LOST' },
+        { type: 'PROPOSED' },
+        { type: 'PROMOTED' },
+        { type: 'DEMOTED' },
+        { type: 'CAMPAIGN_NOW' },
+        { type: 'LOG_LOST' },
+        { type: 'CAUGHT_UP' },
+        { type: 'REMOVED' },
+      ),
+      fc.record({ type: fc.constant('HIGHER_TERM' as const), term: fc.nat(12), leader: fc.option(member) }),
+      fc.record({ type: fc.constant('LEADER_SEEN' as const), leader: member }),
+      fc.record({ type: fc.constant('VOTE_GRANTED' as const), candidate: member }),
+    );
+    await fc.assert(
+      fc.property(fc.constantFrom<RaftRole>(...ROLES), fc.array(event), (role, events) => {
+        let snapshot = snapshotIn(role);
+        const votes = new Map<number, string>();
+        for (const next of events) {
+          const before = snapshot.context;
+          const transitioned = transitionRole(snapshot, next);
+          snapshot = transitioned.snapshot;
+          const { term, votedFor } = snapshot.context;
+          assert.ok(term >= before.term);
+          const changed = term !== before.term || votedFor !== before.votedFor;
+          const persisted = transitioned.actions.find((action) => action.type === 'persistHardState');
+          if (changed) assert.deepEqual(persisted?.params, { term, votedFor });
+          if (votedFor !== null) {
+            assert.equal(votes.get(term) ?? votedFor, votedFor);
+            votes.set(term, votedFor);
+          }
         }
-      }
-    }),
-  );
-});
+      }),
+    );
+  },
+);
 
 test('a proposal or read reuses only the transition of the same event from the identical snapshot', () => {
   const leaders = [snapshotIn('leader', 3), snapshotIn('leader', 4)];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { READS_WAITING_MAX, TERM_JUMP_MAX } from '../../src/raft/limits.ts';
 import type { Message, MessageBody } from '../../src/raft/messages.ts';
 import { roleOf } from '../../src/raft/role.ts';
@@ -178,8 +178,8 @@ describe('invalid Raft messages', () => {
   for (const role of ROLES) {
     randomizedTest(
       `random messages never crash a ${role} or break its invariants, and dropped ones change nothing`,
-      () => {
-        fc.assert(
+      async () => {
+        await fc.assert(
           fc.property(fc.array(message, { minLength: 1, maxLength: 6 }), (messages) => {
             const { cluster, node } = setUpInRole(role);
             for (const one of messages) {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   allMemberIds,
   applyMembershipChange,
@@ -50,8 +50,8 @@ function history(changes: readonly MembershipChange[]): Configuration[] {
 
 const changes = fc.array(change, { maxLength: 25, size: 'max' });
 
-randomizedTest('no membership change yields zero voters, too many voters or a duplicate member', () => {
-  fc.assert(
+randomizedTest('no membership change yields zero voters, too many voters or a duplicate member', async () => {
+  await fc.assert(
     fc.property(changes, (requested) => {
       for (const configuration of history(requested)) {
         const voters = votersIn(configuration);
@@ -65,8 +65,8 @@ randomizedTest('no membership change yields zero voters, too many voters or a du
   );
 });
 
-randomizedTest('a change uses a joint configuration exactly when it changes the voters', () => {
-  fc.assert(
+randomizedTest('a change uses a joint configuration exactly when it changes the voters', async () => {
+  await fc.assert(
     fc.property(changes, change, (requested, last) => {
       const before = history(requested).at(-1) ?? votersNamed('n1');
       const next = applyMembershipChange(before, last);
@@ -84,7 +84,7 @@ randomizedTest('a change uses a joint configuration exactly when it changes the 
   );
 });
 
-randomizedTest('quorums of consecutive configurations always overlap', () => {
+randomizedTest('quorums of consecutive configurations always overlap', async () => {
   /** Whether the two configurations have disjoint quorums. */
   const haveDisjointQuorums = (one: Configuration, other: Configuration): boolean => {
     const all = [...new Set([...allMemberIds(one), ...allMemberIds(other)])];
@@ -95,7 +95,7 @@ randomizedTest('quorums of consecutive configurations always overlap', () => {
     }
     return false;
   };
-  fc.assert(
+  await fc.assert(
     fc.property(changes, (requested) => {
       const seen = history(requested).slice(-4);
       for (const [at, configuration] of seen.entries()) {

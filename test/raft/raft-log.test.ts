@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   appendEntry,
   createRaftLog,
@@ -147,8 +147,8 @@ function checkReads(model: Model, log: RaftLog, bytesMax: number, countMax: numb
   }
 }
 
-randomizedTest('the Raft log matches an array model, whichever entries are cached or on disk', () => {
-  fc.assert(
+randomizedTest('the Raft log matches an array model, whichever entries are cached or on disk', async () => {
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 40, size: 'max' }), fc.constantFrom(1, 3, 100), (commands, countMax) => {
       const { model, log } = createModelAndLog();
       for (const run of commands) {

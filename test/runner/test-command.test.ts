@@ -12,7 +12,7 @@ import { ROOT } from '../support/project-files.ts';
 const IMPORT_TEST = "import { test } from 'node:test';\n";
 
 const IMPORT_RANDOMIZED = `${IMPORT_TEST}
-import fc from '${import.meta.resolve('fast-check')}';
+import * as fc from '${import.meta.resolve('fast-check')}';
 import { randomizedTest } from '${import.meta.resolve('../support/randomized.ts')}';
 `;
 
@@ -217,9 +217,9 @@ describe('npm test', () => {
   test('the seeds are fixed unless they are fresh, and --thorough runs only randomized tests, with more cases', async (t) => {
     const root = createProject(t, {
       'a.test.ts': `${IMPORT_RANDOMIZED}test('plain', () => {});
-        randomizedTest('random', () => {
+        randomizedTest('random', async () => {
           const drawn = [];
-          fc.assert(fc.property(fc.integer(), (one) => void drawn.push(one)));
+          await fc.assert(fc.property(fc.integer(), (one) => void drawn.push(one)));
           console.log(\`drew \${drawn.length}: \${drawn.slice(0, 50).join()}\`);
         });`,
     });

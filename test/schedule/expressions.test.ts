@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describeSchedule } from '../../src/schedule/describe.ts';
 import { countFiresByMinute } from '../../src/schedule/fires-by-minute.ts';
 import { latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
@@ -60,8 +60,8 @@ function listFiresMs(schedule: Schedule, fromMs: number, throughMs: number): num
   return fires;
 }
 
-randomizedTest('joined expressions fire at the union of their times, also around clock changes', () => {
-  fc.assert(
+randomizedTest('joined expressions fire at the union of their times, also around clock changes', async () => {
+  await fc.assert(
     fc.property(anyCase, ({ expressions, change: [timezone, changeAt], dst, minutesBefore, minutes, jitterMs }) => {
       const parse = (text: string, within = {}): Schedule => {
         const parsed = parseSchedule(text, { ...createScheduleContext(timezone), dst, within });

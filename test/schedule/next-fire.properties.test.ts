@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compileZonedCron, computeNextFireMs, latestFireMs, nextFireMs } from '../../src/schedule/next-fire.ts';
 import type { CronSchedule } from '../../src/schedule/types.ts';
 import { randomizedTest } from '../support/randomized.ts';
@@ -108,43 +108,46 @@ function createUncachedNext(schedule: CronSchedule): (afterMs: number) => number
 }
 
 describe('next fire properties', () => {
-  randomizedTest('next fires match a minute-by-minute walk of the wall clock around every kind of clock change', () => {
-    let compared = 0;
-    fc.assert(
-      fc.property(lines, moments, (line, [timezone, fromMs]) => {
-        const schedule = cronOf(formatOracleCron(line), timezone);
-        if (schedule === null) return;
-        const uncachedNextMs = createUncachedNext(schedule);
-        const throughMs = fromMs + 2 * DAY_MS;
-        const expected = walkFires(line, timezone, fromMs, throughMs);
-        const found: number[] = [];
-        for (
-          let atMs = nextFireMs(schedule, fromMs);
-          atMs !== null && atMs <= throughMs;
-          atMs = nextFireMs(schedule, atMs)
-        ) {
-          found.push(atMs);
-        }
-        assert.deepEqual(
-          found,
-          expected,
-          `${formatOracleCron(line)} ${timezone} from ${new Date(fromMs).toISOString()}`,
-        );
-        compared += found.length;
-        // Query from arbitrary times in these days, including the repeated hour, and not only from fires.
-        for (let afterMs = fromMs; afterMs < (expected.at(-1) ?? fromMs); afterMs += 29 * 60_000 + 7) {
-          const next = expected.find((atMs) => atMs > afterMs);
-          assert.equal(uncachedNextMs(afterMs), next, `${formatOracleCron(line)} ${timezone} after ${afterMs}`);
-        }
-      }),
-    );
-    assert.ok(compared > 500, `${compared} fires were compared`);
-  });
+  randomizedTest(
+    'next fires match a minute-by-minute walk of the wall clock around every kind of clock change',
+    async () => {
+      let compared = 0;
+      await fc.assert(
+        fc.property(lines, moments, (line, [timezone, fromMs]) => {
+          const schedule = cronOf(formatOracleCron(line), timezone);
+          if (schedule === null) return;
+          const uncachedNextMs = createUncachedNext(schedule);
+          const throughMs = fromMs + 2 * DAY_MS;
+          const expected = walkFires(line, timezone, fromMs, throughMs);
+          const found: number[] = [];
+          for (
+            let atMs = nextFireMs(schedule, fromMs);
+            atMs !== null && atMs <= throughMs;
+            atMs = nextFireMs(schedule, atMs)
+          ) {
+            found.push(atMs);
+          }
+          assert.deepEqual(
+            found,
+            expected,
+            `${formatOracleCron(line)} ${timezone} from ${new Date(fromMs).toISOString()}`,
+          );
+          compared += found.length;
+          // Query from arbitrary times in these days, including the repeated hour, and not only from fires.
+          for (let afterMs = fromMs; afterMs < (expected.at(-1) ?? fromMs); afterMs += 29 * 60_000 + 7) {
+            const next = expected.find((atMs) => atMs > afterMs);
+            assert.equal(uncachedNextMs(afterMs), next, `${formatOracleCron(line)} ${timezone} after ${afterMs}`);
+          }
+        }),
+      );
+      assert.ok(compared > 500, `${compared} fires were compared`);
+    },
+  );
 
   randomizedTest(
     'next fires are strictly increasing, and an uncached search from any instant agrees with iteration',
-    () => {
-      fc.assert(
+    async () => {
+      await fc.assert(
         fc.property(
           lines,
           moments,
@@ -177,8 +180,8 @@ describe('next fire properties', () => {
     },
   );
 
-  randomizedTest('the next-fire search finds a rare fire time when it starts weeks earlier', () => {
-    fc.assert(
+  randomizedTest('the next-fire search finds a rare fire time when it starts weeks earlier', async () => {
+    await fc.assert(
       fc.property(
         fc.record({ ...sparse, minute: field(0, 59), hour: field(0, 23) }),
         moments,
@@ -196,8 +199,8 @@ describe('next fire properties', () => {
     );
   });
 
-  randomizedTest('a later start time never makes nextFireMs return an earlier fire time', () => {
-    fc.assert(
+  randomizedTest('a later start time never makes nextFireMs return an earlier fire time', async () => {
+    await fc.assert(
       fc.property(
         lines,
         moments,
@@ -215,8 +218,8 @@ describe('next fire properties', () => {
     );
   });
 
-  randomizedTest('latestFireMs returns the last fire that iteration finds', () => {
-    fc.assert(
+  randomizedTest('latestFireMs returns the last fire that iteration finds', async () => {
+    await fc.assert(
       fc.property(lines, moments, fc.nat({ max: 2 * DAY_MS }), (line, [timezone, fromMs], lengthMs) => {
         const schedule = cronOf(formatOracleCron(line), timezone);
         if (schedule === null) return;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SCHEDULE_CHARS_MAX } from '../../src/schedule/limits.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import type { ScheduleRefusalCode } from '../../src/schedule/types.ts';
@@ -189,7 +189,7 @@ describe('pathological input', () => {
     assert.equal(parsed.value.fields, '0 0,1,2,3,4,5,6,7,8,9 * * * *');
   });
 
-  randomizedTest('any text either parses or is rejected with a position inside the text', () => {
+  randomizedTest('any text either parses or is rejected with a position inside the text', async () => {
     const characters = fc.constantFrom(...'*/-,?LH#W()@0123456789 \tabcMONJANevrysmhTZ=:.+٣é');
     const texts = fc.oneof(
       fc.string({ maxLength: 40 }),
@@ -199,7 +199,7 @@ describe('pathological input', () => {
         .array(fc.array(characters, { minLength: 1, maxLength: 5 }), { minLength: 5, maxLength: 6 })
         .map((fields) => fields.map((field) => field.join('')).join(' ')),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (format) => {
         const parsed = parseSchedule(format, createScheduleContext('America/New_York'));
         if (parsed.ok) return;

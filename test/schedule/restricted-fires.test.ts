@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { mergeDaySpans } from '../../src/schedule/calendars/days-off.ts';
 import { latestFireMs, nextFireMs, plannedFireMs } from '../../src/schedule/next-fire.ts';
 import { parseSchedule } from '../../src/schedule/parse.ts';
@@ -75,7 +75,7 @@ describe('jitter', () => {
 
   randomizedTest(
     'jitter delays each fire deterministically, by at most the maximum and never past the next fire',
-    () => {
+    async () => {
       const lines = ['*/5 * * * *', '0 * * * *', '* * * * * *', '0 0 * * *'];
       const property = fc.property(
         fc.constantFrom(...lines),
@@ -98,7 +98,7 @@ describe('jitter', () => {
           assert.equal(latestFireMs(schedule, atMs, followingMs), followingMs);
         },
       );
-      fc.assert(property, { numRuns: 200 });
+      await fc.assert(property, { numRuns: 200 });
     },
   );
 
@@ -131,7 +131,7 @@ describe('jitter', () => {
     }
   });
 
-  randomizedTest('latestFireMs and nextFireMs agree for a schedule with jitter', () => {
+  randomizedTest('latestFireMs and nextFireMs agree for a schedule with jitter', async () => {
     const property = fc.property(
       fc.constantFrom('*/5 * * * *', '0 * * * *', '* * * * * *'),
       fc.integer({ min: 1, max: 7_200 }),
@@ -145,7 +145,7 @@ describe('jitter', () => {
         assert.ok((nextFireMs(schedule, latestMs) ?? 0) > throughMs);
       },
     );
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
   test('jitter never delays a fire past ends_at', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseSchedule } from '../../src/schedule/parse.ts';
 import { randomizedTest } from '../support/randomized.ts';
 import { type NaiveCron, parseNaiveCron } from './cron/naive-cron.ts';
@@ -67,9 +67,9 @@ const lines = fc
     `${second} ${times.join(' ')} ${date} ${month} ${weekday}`.trim().concat(second === '' ? rest : ''),
   );
 
-randomizedTest('every suggested cron expression is valid and means what the user wrote', () => {
+randomizedTest('every suggested cron expression is valid and means what the user wrote', async () => {
   let checked = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(lines, (line) => {
       const parsed = parseSchedule(line, createScheduleContext('UTC'));
       if (parsed.ok || parsed.error.instead === undefined) return;

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Configuration, Entry, EntryKind, MemberId } from '../../src/raft/types.ts';
 import type { LogStore } from '../../src/store/log/log-store.ts';
 import { logEntry } from '../contract/log-store.ts';
@@ -99,8 +99,8 @@ function observableState(store: LogStore): unknown {
   };
 }
 
-randomizedTest('the SQLite and in-memory log stores agree after any sequence of operations', () => {
-  fc.assert(
+randomizedTest('the SQLite and in-memory log stores agree after any sequence of operations', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 25 }), (steps) => {
       const directory = temporaryDirectory();
       const disk = createMemoryLogDisk();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hasOpenAttempt } from '../../src/tasks/execution.ts';
 import type { EntryContent } from '../../src/tasks/log/entry.ts';
 import { ENTRY_VERSION } from '../../src/tasks/log/entry-version.ts';
@@ -210,4 +210,10 @@ export function historyOf(steps: readonly HistoryStep[]): readonly EntryContent[
   const history = new History();
   for (const historyStep of steps) history.play(historyStep);
   return history.entries;
+}
+
+/** Draws the same history in every run. So any test may call it, and it bypasses the guard of `randomizedTest`. */
+export async function drawHistory(numRuns: number, seed: number): Promise<readonly EntryContent[]> {
+  const steps = await fc.sample(historySteps(1), { numRuns, seed, noGlobalPlugins: true });
+  return historyOf(steps.flat());
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compareByCodePoint, compareTaskIds } from '../../src/store/state/positions.ts';
 import { formatHash, hashRow, sumHashes } from '../../src/store/state/rows/entity-hash.ts';
 import {
@@ -152,8 +152,8 @@ test('state metadata with every optional field survives an encode/decode round t
   assert.equal(encodeMeta(reverseKeys(meta)), encodeMeta(meta));
 });
 
-randomizedTest('entity encoding is independent of key order and round-trips (I4)', () => {
-  fc.assert(
+randomizedTest('entity encoding is independent of key order and round-trips (I4)', async () => {
+  await fc.assert(
     fc.property(historySteps(60), (steps) => {
       const state = new InMemoryEntities();
       for (const content of historyOf(steps)) applyEntry(state, content);
@@ -193,8 +193,8 @@ randomizedTest('entity encoding is independent of key order and round-trips (I4)
 
 randomizedTest(
   'the state hash is independent of row order, and returns to its previous value when an added row is removed',
-  () => {
-    fc.assert(
+  async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.string(), { maxLength: 20 }), fc.string(), (keys, extra) => {
         const rowHashes = keys.map((key) => hashRow('key', key, '{}'));
         const sum = rowHashes.reduce(sumHashes, 0n);
@@ -213,9 +213,9 @@ test('the hash of a fixed sample row never changes, because existing state files
   assert.equal(formatHash(hashRow('key', 'k', '{}')), 'bfaf1671b03689a4');
 });
 
-randomizedTest('task ids compare numerically, and strings compare by code point as in SQLite', () => {
+randomizedTest('task ids compare numerically, and strings compare by code point as in SQLite', async () => {
   const id = fc.bigInt({ min: 1n, max: 2n ** 63n - 1n });
-  fc.assert(
+  await fc.assert(
     fc.property(id, id, (a, b) => {
       const order = compareTaskIds(String(a) as TaskId, String(b) as TaskId);
       assert.equal(Math.sign(order), a < b ? -1 : a > b ? 1 : 0);

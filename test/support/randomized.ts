@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { firstSeeds, SEED_OFFSET } from './seeds.ts';
 import { isThorough } from './thorough.ts';
 

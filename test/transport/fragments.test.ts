@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { canFragment, FrameReassembler, fragmentFrame } from '../../src/transport/fragments.ts';
 import { FRAME_BYTES_MAX, PARTIAL_FRAMES_MAX } from '../../src/transport/limits.ts';
 import { randomizedTest } from '../support/randomized.ts';
@@ -9,8 +9,8 @@ const frameOf = (length: number, first = 0): Uint8Array => Uint8Array.from({ len
 const FRAGMENT_BYTES_MIN = 256;
 
 describe('frame fragmentation', () => {
-  randomizedTest('a fragmented frame is reassembled for any frame length and fragment size', () => {
-    fc.assert(
+  randomizedTest('a fragmented frame is reassembled for any frame length and fragment size', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 5_000 }),
         fc.integer({ min: FRAGMENT_BYTES_MIN, max: 2_000 }),

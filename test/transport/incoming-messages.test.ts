@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { MessageBody } from '../../src/raft/messages.ts';
 import type { ClusterId, MemberId } from '../../src/raft/types.ts';
 import { fragmentFrame } from '../../src/transport/fragments.ts';
@@ -135,20 +135,23 @@ describe('validation of incoming frames', () => {
     });
   }
 
-  randomizedTest('random bytes and randomly truncated, extended or modified frames are dropped as garbled', () => {
-    const genuine = buildFrame(BATCH);
-    const changed = fc
-      .tuple(fc.nat(genuine.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }))
-      .map(([at, gone, put]) => Buffer.concat([genuine.subarray(0, at), put, genuine.subarray(at + gone)]))
-      .filter((bytes) => !bytes.equals(genuine));
-    fc.assert(
-      fc.property(fc.oneof(fc.uint8Array({ maxLength: 200 }), changed), (bytes) => {
-        assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, bytes)), 'garbled');
-      }),
-    );
-  });
+  randomizedTest(
+    'random bytes and randomly truncated, extended or modified frames are dropped as garbled',
+    async () => {
+      const genuine = buildFrame(BATCH);
+      const changed = fc
+        .tuple(fc.nat(genuine.length), fc.nat(40), fc.uint8Array({ maxLength: 40 }))
+        .map(([at, gone, put]) => Buffer.concat([genuine.subarray(0, at), put, genuine.subarray(at + gone)]))
+        .filter((bytes) => !bytes.equals(genuine));
+      await fc.assert(
+        fc.property(fc.oneof(fc.uint8Array({ maxLength: 200 }), changed), (bytes) => {
+          assert.equal(causeOf(createValidatorForN2(null).validate(SUBJECT, bytes)), 'garbled');
+        }),
+      );
+    },
+  );
 
-  randomizedTest('a Raft message with a field of the wrong type is dropped as garbled', () => {
+  randomizedTest('a Raft message with a field of the wrong type is dropped as garbled', async () => {
     const field = fc.constantFrom(
       'prevIndex',
       'matchIndex',
@@ -160,7 +163,7 @@ describe('validation of incoming frames', () => {
       'type',
       'term',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(field, fc.jsonValue(), fc.nat(SAMPLE_MESSAGES.length - 1), (name, value, at) => {
         const fields: Record<string, unknown> = { ...withEnvelope(SAMPLE_MESSAGES[at] as MessageBody) };
         if (!(name in fields) || name === 'entries' || typeof value === typeof fields[name]) return;

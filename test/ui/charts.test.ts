@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { computeValueTicks, formatValueTick, snapRange, stackSeries } from '../../src/ui/charts/chart-data.ts';
 import { randomizedTest } from '../support/randomized.ts';
 
-randomizedTest('value ticks are whole numbers in their unit, start at zero and cover the largest value', () => {
-  fc.assert(
+randomizedTest('value ticks are whole numbers in their unit, start at zero and cover the largest value', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 30 }), fc.integer({ min: 0, max: 30 }), (value, shift) => {
       const max = value / 2 ** shift;
       for (const unit of ['count', 'milliseconds'] as const) {

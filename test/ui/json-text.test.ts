@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { extractRawJson } from '../../src/lib/text/json-span.ts';
 import { prettyPrintJson } from '../../src/ui/api/json-text.ts';
 import { randomizedTest } from '../support/randomized.ts';
@@ -30,8 +30,8 @@ describe('token-level JSON functions', () => {
     assert.equal(prettyPrintJson('"a, {b}: c"'), '"a, {b}: c"');
   });
 
-  randomizedTest('prettyPrintJson matches JSON.stringify on canonical JSON', () => {
-    fc.assert(
+  randomizedTest('prettyPrintJson matches JSON.stringify on canonical JSON', async () => {
+    await fc.assert(
       fc.property(fc.json(), (text) => {
         const value = JSON.parse(text);
         assert.equal(prettyPrintJson(JSON.stringify(value)), JSON.stringify(value, null, 2));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Compile } from 'typebox/compile';
 import { clusterStatusSchema } from '../../../src/api/admin/read-operations.ts';
 import { generateToken, hashToken } from '../../../src/api/http/auth/authenticate.ts';
@@ -171,7 +171,7 @@ test('a schedule preview rejects invalid parameters and names the field', async 
   }
 });
 
-randomizedTest('durations have one canonical format and round-trip through the parser', () => {
+randomizedTest('durations have one canonical format and round-trip through the parser', async () => {
   for (const [ms, text] of [
     [0, '0s'],
     [250, '250ms'],
@@ -183,7 +183,9 @@ randomizedTest('durations have one canonical format and round-trip through the p
   ] as const) {
     assert.equal(serializeDuration(ms), text);
   }
-  fc.assert(fc.property(fc.nat({ max: 999_999_999 }), (ms) => assert.equal(parseDuration(serializeDuration(ms)), ms)));
+  await fc.assert(
+    fc.property(fc.nat({ max: 999_999_999 }), (ms) => assert.equal(parseDuration(serializeDuration(ms)), ms)),
+  );
   for (const text of ['', '5', 's', '-5s', '5S', '1h30', '5s\n']) {
     assert.equal(parseDuration(text), null, text);
   }

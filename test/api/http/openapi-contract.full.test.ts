@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { Check } from 'typebox/value';
@@ -249,7 +249,8 @@ randomizedTest('the server accepts requests that /openapi.json allows and reject
     const bodyCheck = Compile((requestBody?.content['application/json'].schema ?? {}) as TSchema);
     const described = JSON.stringify(one);
     const numRuns = parameters.length === 0 && requestBody === undefined ? 1 : REQUESTS;
-    for (const request of fc.sample(requestsTo(one), { numRuns, seed: SEED_OFFSET + REQUESTS + requestCount })) {
+    const requests = await fc.sample(requestsTo(one), { numRuns, seed: SEED_OFFSET + REQUESTS + requestCount });
+    for (const request of requests) {
       const { values, body } = request;
       const invalidParameters = parameters.filter(
         (_, at) => values[at] !== undefined && !checks[at]?.Check(values[at]),
@@ -362,16 +363,15 @@ function withNumericType(path: string, body: unknown): unknown {
 randomizedTest('the published document allows every body that the exact one allows', async () => {
   const server = createTestServer();
   const published = await readPublishedDocument(server);
-  const rejected = readDocument(server).flatMap((route, index) => {
-    const { method, path, requestBody } = route;
-    if (requestBody === undefined) return [];
+  const rejected: string[] = [];
+  for (const [index, { method, path, requestBody }] of readDocument(server).entries()) {
+    if (requestBody === undefined) continue;
     const { schema } = requestBody.content['application/json'];
     const exactCheck = Compile(schema as TSchema);
     const publishedCheck = Compile(bodySchemaOf(published[index] as DocumentedRoute) as TSchema);
-    return fc
-      .sample(mostlyValidValues(schema), { numRuns: REQUESTS, seed: SEED_OFFSET + index })
-      .filter((body) => exactCheck.Check(body) && !publishedCheck.Check(withNumericType(path, body)))
-      .map((body) => `${method} ${path} ${JSON.stringify(body)}`);
-  });
+    for (const body of await fc.sample(mostlyValidValues(schema), { numRuns: REQUESTS, seed: SEED_OFFSET + index }))
+      if (exactCheck.Check(body) && !publishedCheck.Check(withNumericType(path, body)))
+        rejected.push(`${method} ${path} ${JSON.stringify(body)}`);
+  }
   assert.deepEqual(rejected.slice(0, 10), []);
 });

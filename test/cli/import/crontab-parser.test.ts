@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CRONTAB_LINE_CHARS_MAX, parseCrontabFile } from '../../../src/cli/import/crontab-parser.ts';
 import { parseImportFile } from '../../../src/cli/import/import-file.ts';
 import { buildImportLines, type ImportTaskSettings } from '../../../src/cli/import/import-requests.ts';
@@ -310,37 +310,40 @@ describe('parseCrontabFile', () => {
     });
   }
 
-  randomizedTest('every crontab line is classified exactly once, as a task, an error, a setting or ignored', () => {
-    const word = fc.constantFrom(
-      '*',
-      '0',
-      '@daily',
-      '@every',
-      '#',
-      'A=1',
-      'CRON_TZ=UTC',
-      'CRON_TZ=X',
-      'run',
-      '\t',
-      '"',
-      "'",
-      '=',
-      '%',
-    );
-    const line = fc.array(word, { maxLength: 9 }).map((words) => words.join(' '));
-    fc.assert(
-      fc.property(fc.array(line, { maxLength: 12 }), (lines) => {
-        const { tasks, refused, settings } = parseCrontabFile(lines.join('\n'), { users: false });
-        const reportedLines = [...tasks, ...refused, ...settings].map((one) => one.line);
-        assert.equal(new Set(reportedLines).size, reportedLines.length);
-        for (const [index, text] of lines.entries()) {
-          const isIgnored = text.trim() === '' || text.trim().startsWith('#') || /^CRON_TZ=UTC$/.test(text.trim());
-          if (!isIgnored && !/^CRON_TZ\s*=/.test(text.trim()))
-            assert.ok(reportedLines.includes(index + 1), JSON.stringify(text));
-        }
-      }),
-    );
-  });
+  randomizedTest(
+    'every crontab line is classified exactly once, as a task, an error, a setting or ignored',
+    async () => {
+      const word = fc.constantFrom(
+        '*',
+        '0',
+        '@daily',
+        '@every',
+        '#',
+        'A=1',
+        'CRON_TZ=UTC',
+        'CRON_TZ=X',
+        'run',
+        '\t',
+        '"',
+        "'",
+        '=',
+        '%',
+      );
+      const line = fc.array(word, { maxLength: 9 }).map((words) => words.join(' '));
+      await fc.assert(
+        fc.property(fc.array(line, { maxLength: 12 }), (lines) => {
+          const { tasks, refused, settings } = parseCrontabFile(lines.join('\n'), { users: false });
+          const reportedLines = [...tasks, ...refused, ...settings].map((one) => one.line);
+          assert.equal(new Set(reportedLines).size, reportedLines.length);
+          for (const [index, text] of lines.entries()) {
+            const isIgnored = text.trim() === '' || text.trim().startsWith('#') || /^CRON_TZ=UTC$/.test(text.trim());
+            if (!isIgnored && !/^CRON_TZ\s*=/.test(text.trim()))
+              assert.ok(reportedLines.includes(index + 1), JSON.stringify(text));
+          }
+        }),
+      );
+    },
+  );
 
   test('a real-world crontab parses into 27 tasks, including an @reboot line that the node rejects later', () => {
     const { tasks, refused } = parseCrontabFile(

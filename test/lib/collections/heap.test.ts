@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Heap } from '../../../src/lib/collections/heap.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 
-randomizedTest('a heap pops in sorted order after filtering and further pushes', () => {
-  fc.assert(
+randomizedTest('a heap pops in sorted order after filtering and further pushes', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(50)), fc.array(fc.nat(50)), fc.nat(50), (before, after, maximum) => {
       const heap = new Heap<number>((a, b) => a - b);
       for (const item of before) heap.push(item);

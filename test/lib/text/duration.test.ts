@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseDurationMs } from '../../../src/client/duration.ts';
 import { parseDuration, serializeDuration } from '../../../src/lib/text/duration.ts';
 import { DURATION_PATTERN } from '../../../src/lib/text/duration-pattern.ts';
@@ -42,14 +42,14 @@ test('a duration needs a lowercase unit after every number', () => {
     assert.deepEqual([parseDuration(text), parseInClient(text)], [null, null], text);
 });
 
-randomizedTest('the parser, the client and the schema pattern agree on any text', () => {
+randomizedTest('the parser, the client and the schema pattern agree on any text', async () => {
   const part = fc.constantFrom(...'1|30|1.5|.| |ms|s|sec|m|min|h|hours|d|w|M|x|2d|1m|0.4ms'.split('|'));
   const property = fc.property(fc.array(part, { maxLength: 5 }), (parts) => {
     const text = parts.join('');
     assert.equal(parseInClient(text), parseDuration(text));
     assert.equal(new RegExp(DURATION_PATTERN).test(text), parseDuration(text) !== null);
   });
-  fc.assert(property, { numRuns: 3_000 });
+  await fc.assert(property, { numRuns: 3_000 });
 });
 
 test('responses use one unit, and no unit above hours', () => {

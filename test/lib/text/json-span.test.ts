@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { extractRawJson, findExcessiveNesting, findJsonSpan } from '../../../src/lib/text/json-span.ts';
 import { anyCharacter } from '../../support/any-character.ts';
 import { countCharacterReads } from '../../support/count-character-reads.ts';
@@ -70,9 +70,9 @@ function parsedAt(source: string, keys: readonly string[]): { readonly found: bo
 
 randomizedTest(
   'the raw JSON at a path has no surrounding whitespace and parses to the value that JSON.parse yields',
-  () => {
+  async () => {
     let cuts = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(text, object, object), path, (source, keys) => {
         const expected = parsedAt(source, keys);
         const span = findJsonSpan(source, keys);
@@ -88,8 +88,8 @@ randomizedTest(
   },
 );
 
-randomizedTest('callback.body is extracted verbatim from any document', () => {
-  fc.assert(
+randomizedTest('callback.body is extracted verbatim from any document', async () => {
+  await fc.assert(
     fc.property(text, fc.array(fc.tuple(key, text), { maxLength: 4 }), whitespace, (body, others, space) => {
       const members = others.map(([name, value]) => `${name}:${value},`).join('');
       const source = `{${members}${space}"c\\u0061llback"${space}:{"body":1,${members}"body"${space}:${body}${space}}${space}}`;
@@ -115,8 +115,8 @@ test('the raw JSON scanner handles deep nesting without recursion, and duplicate
   }
 });
 
-randomizedTest('the nesting check ignores brackets inside strings', () => {
-  fc.assert(
+randomizedTest('the nesting check ignores brackets inside strings', async () => {
+  await fc.assert(
     fc.property(document, fc.integer({ min: 0, max: 6 }), (source, depthMax) => {
       const depthOf = (value: unknown): number =>
         typeof value !== 'object' || value === null

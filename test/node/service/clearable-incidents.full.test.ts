@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { randomizedTest } from '../../support/randomized.ts';
 import { startPolledCluster } from './polled-cluster.ts';
 
@@ -57,7 +57,7 @@ randomizedTest('after any mix of commands, stop, discard and cancel clear every 
     { schedule: '@every 5s', max_runs: 2 },
   );
   const steps = fc.array(fc.tuple(fc.constantFrom(...STEPS), fc.integer({ min: 1, max: 3 })), { maxLength: 12 });
-  const property = fc.asyncProperty(kinds, steps, async (fields, history) => {
+  const property = fc.property(kinds, steps, async (fields, history) => {
     const id = await createRetrying(fields);
     await clock.advance('expect' in fields ? 65_000 : 6_000);
     assert.equal((await readHealth(id)).health, 'expect' in fields ? 'overdue' : 'failing');

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { keepLastLines, sanitizeLog } from '../../../src/node/service/job-log.ts';
 import { formatSecretReference } from '../../../src/tasks/callbacks/redact-secrets.ts';
 import { OLDEST_RUNNING_LEVEL } from '../../../src/tasks/log/entry-version.ts';
@@ -114,11 +114,11 @@ test('a log is cut at 4,096 bytes', () => {
   assert.equal(keepLastLines(`x\nb${line}`), `b${'é'.repeat(2_042)}[truncated]`);
 });
 
-randomizedTest('a stored log is within its limit, and has no part of a secret wherever it was cut', () => {
+randomizedTest('a stored log is within its limit, and has no part of a secret wherever it was cut', async () => {
   const secret = 'QWERTYUIOP';
   const exposed = new Map([['a-name-that-is-longer', [secret]]]);
   const part = fc.tuple(fc.constantFrom(secret, '\n', 'x', '€', '😀'), fc.integer({ min: 1, max: 1_500 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(part), (parts) => {
       const stored = sanitizeLog(keepLastLines(parts.map(([text, count]) => text.repeat(count)).join('')), exposed);
       assert.ok(Buffer.byteLength(stored) <= 4_096 && stored.isWellFormed());

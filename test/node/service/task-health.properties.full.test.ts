@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Clock } from '../../../src/lib/base/clock.ts';
 import { schedulePlanner } from '../../../src/node/scheduler/schedule-planner.ts';
 import { TaskHealthReader } from '../../../src/node/service/reads/task-health.ts';
@@ -94,7 +94,7 @@ randomizedTest('a task whose latest finished attempt failed is failing, unless i
   await using reader = await openReader(given);
   const choices = fc.array(fc.tuple(fc.noBias(fc.nat()), fc.nat(3)), { maxLength: 30, size: 'max' });
   await fc.assert(
-    fc.asyncProperty(choices, async (history) => {
+    fc.property(choices, async (history) => {
       if (given.entries.length > 0) given.when({ type: 'CancelTask', version: null });
       given.create({ retry: { attempts: 3, backoffMs: 1_000, backoffMaxMs: 1_000 } });
       let results: { readonly run: number; readonly hasFailed: boolean }[] = [];

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { randomizedTest } from '../../support/randomized.ts';
 import {
   checkLinearizable,
@@ -153,7 +153,7 @@ describe('the linearizability checker on random histories', () => {
 
   randomizedTest(
     'a history generated from a sequential run is linearizable, whatever its latencies and timeouts',
-    () => {
+    async () => {
       const steps = fc.array(
         fc.record({
           call: calls,
@@ -163,7 +163,7 @@ describe('the linearizability checker on random histories', () => {
         }),
         { maxLength: 14 },
       );
-      fc.assert(
+      await fc.assert(
         fc.property(steps, (planned) => {
           let state = taskModel.initial;
           const history = planned.map(({ call, before, after, fate }, at): TaskOperation => {
@@ -185,7 +185,7 @@ describe('the linearizability checker on random histories', () => {
     },
   );
 
-  randomizedTest('the checker agrees with a brute-force search over all orders', () => {
+  randomizedTest('the checker agrees with a brute-force search over all orders', async () => {
     const operations = fc.array(
       fc.record({
         call: calls,
@@ -197,7 +197,7 @@ describe('the linearizability checker on random histories', () => {
       { minLength: 1, maxLength: 5 },
     );
     const seen = { linearizable: 0, contradiction: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(operations, (drawn) => {
         const history = drawn.map(
           ({ call, invokedAt, took, result, kind }): TaskOperation => ({

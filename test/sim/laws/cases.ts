@@ -1,5 +1,5 @@
 /** Lists the laws, draws a case of a law from a seed, and judges it. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hashText, mix } from '../../../src/sim/hash.ts';
 import { ACCOUNT_LAWS } from './families/accounts.ts';
 import { ADVICE_LAWS } from './families/advice.ts';
@@ -49,10 +49,10 @@ export function narrowCase(given: Case): Case {
 }
 
 /** Each law gets another scenario from the same seed. */
-export function drawCase(law: LawName, seed: number): Case {
+export async function drawCase(law: LawName, seed: number): Promise<Case> {
   const { choices = fc.constant(undefined) }: Law = LAWS[law];
   const cases = fc.record({ law: fc.constant(law), choice: choices, scenario: anyScenario });
-  const [drawn] = fc.sample(fc.noBias(cases), { seed: mix(hashText(law), seed), numRuns: 1 });
+  const [drawn] = await fc.sample(fc.noBias(cases), { seed: mix(hashText(law), seed), numRuns: 1 });
   return narrowCase(drawn as Case);
 }
 

@@ -7,7 +7,7 @@
  * A value can be relative to the scenario's start: `+2.5p` is the instant 2.5 periods later, and `+1d` is the next date.
  * The node decides which fields may be combined. `Play` drops those that it refuses.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FieldName } from '../../../src/tasks/fields/task-fields.ts';
 import { ALERTS_URL } from './world/targets.ts';
 

@@ -4,7 +4,7 @@
  * that both sides share. The laws are in `families/`, and docs/contributing/simulation.md says how to run them.
  */
 import assert from 'node:assert/strict';
-import type fc from 'fast-check';
+import type * as fc from 'fast-check';
 import type { Task } from '../../../src/client/responses.ts';
 import { type ExceptionName, isExcused } from './exceptions.ts';
 import { assertSameFacts, collectFacts, describeWorld, type Excuse, type Fact } from './facts.ts';

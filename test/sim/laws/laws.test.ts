@@ -44,7 +44,7 @@ test('a variation that matters is reported as a difference', async () => {
 for (const law of LAW_NAMES)
   randomizedTest(`the law ${law} holds`, async () => {
     for (const seed of seedsOfSuite(QUICK_SEEDS, THOROUGH_SEEDS)) {
-      const drawn = drawCase(law, seed);
+      const drawn = await drawCase(law, seed);
       const verdict = await judgeCase(drawn);
       if (verdict.kind !== 'broken') continue;
       const shrink = `npm run sim -- --laws --law ${law} --seed ${seed}`;

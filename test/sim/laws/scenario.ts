@@ -2,7 +2,7 @@
  * A scenario is a random history as plain data: a task `a`, perhaps a task `b` that runs after it, and the steps that
  * an operator, the targets and the machine take. `play.ts` plays it, and a law plays it twice.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { anyField, anyFields, type Fields, omitFields, WIDER_LIMITS } from './fields.ts';
 import { BEHAVIOURS, type Behaviour } from './world/targets.ts';
 

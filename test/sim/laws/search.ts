@@ -12,7 +12,7 @@ export async function searchLaws(seeds: Iterable<number>, name: string | null): 
   const verdicts: { readonly law: LawName; readonly kind: Verdict['kind'] }[] = [];
   for (const seed of seeds)
     for (const law of laws) {
-      const drawn = drawCase(law, seed);
+      const drawn = await drawCase(law, seed);
       const verdict = await judgeCase(drawn);
       verdicts.push({ law, kind: verdict.kind });
       if (verdict.kind !== 'broken') continue;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { MemberId } from '../../../src/raft/types.ts';
 import { type GuardRecord, openGuardFile, readGuard } from '../../../src/store/log/guard-file.ts';
 import { randomizedTest } from '../../support/randomized.ts';
@@ -53,11 +53,11 @@ describe('the guard file', () => {
     assert.deepEqual(read(), shorter);
   });
 
-  randomizedTest('the last fsynced guard record survives any corruption of unsynced writes', () => {
-    fc.assert(
+  randomizedTest('the last fsynced guard record survives any corruption of unsynced writes', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom('write', 'writeSynced', 'sync'), { maxLength: 12 }),
-        fc.infiniteStream(fc.integer({ min: 0, max: 255 })),
+        fc.iterator(fc.integer({ min: 0, max: 255 }), { minLength: Number.POSITIVE_INFINITY }),
         (operations, noise) => {
           const guard = openGuardFile(path, record(1000));
           let synced = 1000;
@@ -78,7 +78,7 @@ describe('the guard file', () => {
           for (let at = 0; at < now.length; at += 1) {
             const before = onDisk[at] ?? 0;
             if (now[at] === before) continue;
-            const [garbage = 0] = noise.take(1);
+            const garbage: number = noise.next().value;
             torn[at] = garbage % 3 === 0 ? before : garbage % 3 === 1 ? (now[at] ?? 0) : garbage;
           }
           writeFileSync(path, torn);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isEnded } from '../../../src/tasks/evolve/evolve-execution.ts';
 import { hasOpenAttempt } from '../../../src/tasks/execution.ts';
 import { applyEntry, type LogDecision } from '../../../src/tasks/log/entry.ts';
@@ -102,8 +102,8 @@ const contents = (state: InMemoryEntities) => ({
   meta: state.meta(),
 });
 
-randomizedTest('I4: replaying the log of any history rebuilds the same state', () => {
-  fc.assert(
+randomizedTest('I4: replaying the log of any history rebuilds the same state', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (history) => {
       const scenario = play(history);
       const rebuilt = new InMemoryEntities();
@@ -113,8 +113,8 @@ randomizedTest('I4: replaying the log of any history rebuilds the same state', (
   );
 });
 
-randomizedTest('I7: after every log prefix, open runs match their task and ended runs have an end time', () => {
-  fc.assert(
+randomizedTest('I7: after every log prefix, open runs match their task and ended runs have an end time', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80 }), (history) => {
       const { entries } = play(history);
       const state = new InMemoryEntities();
@@ -153,8 +153,8 @@ randomizedTest('I7: after every log prefix, open runs match their task and ended
 const isProgressReport = ({ requires, events }: LogDecision): boolean =>
   requires.some(({ type }) => type === 'job-open') && events.every(({ type }) => type === 'JobAwaited');
 
-randomizedTest('I5: applying the same conditional write a second time fails its preconditions', () => {
-  fc.assert(
+randomizedTest('I5: applying the same conditional write a second time fails its preconditions', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (history) => {
       const scenario = play(history);
       const before = contents(scenario.state);
@@ -178,8 +178,8 @@ randomizedTest('I5: applying the same conditional write a second time fails its 
   );
 });
 
-randomizedTest('task ids increase regardless of clock steps, and fit in 63 bits', () => {
-  fc.assert(
+randomizedTest('task ids increase regardless of clock steps, and fit in 63 bits', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: -5_000, max: 5_000 }), { maxLength: 200 }), (steps) => {
       let nowMs = START_MS;
       let last = '0' as TaskId;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NOTIFICATION_FORMATS } from '../../../src/tasks/notifications/format-names.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 import { draft, responseOutcome } from '../scenario.ts';
@@ -44,7 +44,7 @@ const ENCODINGS = [
 ];
 const RESPONSES = [{}, { status: 200, verdict: 'mismatch' }, { thrown: { errorType: 'Error' } }];
 
-randomizedTest('no alert has a token of its request, however the target repeats or cuts it', () => {
+randomizedTest('no alert has a token of its request, however the target repeats or cuts it', async () => {
   // Only the token has the letters Q, J, q and z.
   const tokens = fc.stringMatching(/^Q7[QJ0-9+/=&<"_.-]{6,40}J$/);
   const passphrases = fc.stringMatching(/^[qz]{4,8}(?:[-_./][qz]{3,8}){1,4}$/);
@@ -53,7 +53,7 @@ randomizedTest('no alert has a token of its request, however the target repeats 
     fc.tuple(passphrases, fc.constantFrom(...CREDENTIAL_REQUESTS)),
   );
   const choices = [ENCODINGS, ENCODINGS, RESPONSES, RECIPIENTS].map((list) => fc.constantFrom(...list));
-  fc.assert(
+  await fc.assert(
     fc.property(
       secrets,
       fc.nat(210),

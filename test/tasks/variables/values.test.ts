@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { findZone } from '../../../src/schedule/zones/time-zone.ts';
 import { expandText } from '../../../src/tasks/variables/expand.ts';
 import { randomizedTest } from '../../support/randomized.ts';
@@ -82,30 +82,33 @@ const ANCHORS = [
   ['Asia/Kathmandu', '03-31'],
 ] as const;
 
-randomizedTest('dates and times agree with a reference implementation around clock changes and ends of months', () => {
-  for (const [zone, ...days] of ANCHORS) {
-    const reference = createReference(zone);
-    const amounts = fc.oneof(
-      fc.constantFrom(-1, 1),
-      fc.integer({ min: 2, max: 400 }),
-      fc.integer({ min: -400, max: -2 }),
-    );
-    const halfHours = fc.integer({ min: -96, max: 96 });
-    fc.assert(
-      fc.property(
-        fc.constantFrom(...days),
-        halfHours,
-        amounts,
-        fc.constantFrom('m', 'h', 'd', 'mo'),
-        (day, halfHour, amount, unit) => {
-          const fromMs = Date.parse(`2027-${day}T00:00Z`) + halfHour * 30 * MINUTE_MS;
-          const value = (name: string) => evaluate(`${name}${amount > 0 ? '+' : ''}${amount}${unit}`, fromMs, zone);
-          const { atMs, local } = reference(fromMs, amount, unit);
-          assert.equal(`${value('date')} ${value('hour')}:${value('minute')}`, local);
-          assert.equal(['year', 'month', 'day'].map(value).join('-'), local.slice(0, 10));
-          if (atMs !== undefined) assert.deepEqual([Date.parse(value('time')), +value('unix_ms')], [atMs, atMs]);
-        },
-      ),
-    );
-  }
-});
+randomizedTest(
+  'dates and times agree with a reference implementation around clock changes and ends of months',
+  async () => {
+    for (const [zone, ...days] of ANCHORS) {
+      const reference = createReference(zone);
+      const amounts = fc.oneof(
+        fc.constantFrom(-1, 1),
+        fc.integer({ min: 2, max: 400 }),
+        fc.integer({ min: -400, max: -2 }),
+      );
+      const halfHours = fc.integer({ min: -96, max: 96 });
+      await fc.assert(
+        fc.property(
+          fc.constantFrom(...days),
+          halfHours,
+          amounts,
+          fc.constantFrom('m', 'h', 'd', 'mo'),
+          (day, halfHour, amount, unit) => {
+            const fromMs = Date.parse(`2027-${day}T00:00Z`) + halfHour * 30 * MINUTE_MS;
+            const value = (name: string) => evaluate(`${name}${amount > 0 ? '+' : ''}${amount}${unit}`, fromMs, zone);
+            const { atMs, local } = reference(fromMs, amount, unit);
+            assert.equal(`${value('date')} ${value('hour')}:${value('minute')}`, local);
+            assert.equal(['year', 'month', 'day'].map(value).join('-'), local.slice(0, 10));
+            if (atMs !== undefined) assert.deepEqual([Date.parse(value('time')), +value('unix_ms')], [atMs, atMs]);
+          },
+        ),
+      );
+    }
+  },
+);

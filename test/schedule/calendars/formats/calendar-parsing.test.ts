@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseCalendar } from '../../../../src/schedule/calendars/formats/parse-calendar.ts';
 import { randomizedTest } from '../../../support/randomized.ts';
 
@@ -344,7 +344,7 @@ describe('expanding recurring events', () => {
     });
     const starts = fc.integer({ min: dayOf('2019-01-01'), max: dayOf('2028-01-01') });
     await fc.assert(
-      fc.asyncProperty(rules, starts, async (parts, startDay) => {
+      fc.property(rules, starts, async (parts, startDay) => {
         const rule = Object.entries(parts).flatMap(([name, value]) =>
           value === undefined ? [] : [`${name}=${value}`],
         );

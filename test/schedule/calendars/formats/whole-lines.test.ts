@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DAY_MS } from '../../../../src/lib/base/time-units.ts';
 import { formatEpochDay, parseCalendarDays } from '../../../../src/schedule/calendars/calendar-content.ts';
 import { parseCalendar } from '../../../../src/schedule/calendars/formats/parse-calendar.ts';
@@ -39,8 +39,8 @@ const spans = fc
   .map(([fromDay, length]) => ({ fromDay, throughDay: fromDay + length }));
 const layouts = fc.constantFrom('@', '@ Closed', 'Name;Date\nClosed;@', '7,"@",Closed', '["@"]');
 
-randomizedTest('days and ranges in an accepted form give exactly their days', () => {
-  fc.assert(
+randomizedTest('days and ranges in an accepted form give exactly their days', async () => {
+  await fc.assert(
     fc.property(
       spans,
       layouts,
@@ -61,7 +61,7 @@ randomizedTest('days and ranges in an accepted form give exactly their days', ()
   );
 });
 
-randomizedTest('a near miss of a range gives exactly its days, or is refused', () => {
+randomizedTest('a near miss of a range gives exactly its days, or is refused', async () => {
   const full = fc.constantFrom(...FULL);
   const short = fc.constantFrom(...SHORT);
   const forms = fc.oneof(
@@ -69,7 +69,7 @@ randomizedTest('a near miss of a range gives exactly its days, or is refused', (
     fc.tuple(short, full),
     full.map((form) => [form, form] as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(spans, layouts, forms, fc.constantFrom(...MARKS), (span, layout, [from, to], mark) => {
       const text = layout.replace('@', write(from, span.fromDay) + mark + write(to, span.throughDay));
       const days = read(text);

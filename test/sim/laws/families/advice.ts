@@ -3,7 +3,7 @@
  * picture until there is none. The law takes the due times from the preview, and the successes from the targets.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ResponseOf } from '../../../../src/api/http/response-types.ts';
 import type { Preview } from '../../../../src/client/responses.ts';
 import type { Fields } from '../fields.ts';

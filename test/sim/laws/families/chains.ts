@@ -3,7 +3,7 @@
  * nothing of how a run finds its upstream run.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts, collectFacts, type Fact } from '../facts.ts';
 import type { Law } from '../law.ts';

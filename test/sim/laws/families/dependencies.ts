@@ -3,7 +3,7 @@
  * is empty, and the dependent task must behave like a task without `after` under every other policy.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts, type Fact, isFailureAlert, isReportOf } from '../facts.ts';
 import { omitFields, pickFields, SCHEDULE_FIELDS } from '../fields.ts';

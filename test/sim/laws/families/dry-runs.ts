@@ -3,7 +3,7 @@
  * may refuse the request, but no route may execute it.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isRecord } from '../../../../src/lib/base/is-record.ts';
 import { isExcused } from '../exceptions.ts';
 import type { Law } from '../law.ts';

@@ -4,7 +4,7 @@
  * meets runs that are overdue, in flight, waiting or being retried.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Calendar, Task } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
 import { type Excuse, type Fact, isFailureAlert, isReportOf } from '../facts.ts';

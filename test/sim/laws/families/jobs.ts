@@ -3,7 +3,7 @@
  * scheduler, but the task's policies must select the same runs at the same times, with the same alerts.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DECLARED_SETTINGS } from '../../../../src/tasks/jobs/job-settings.ts';
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts } from '../facts.ts';

@@ -3,7 +3,7 @@
  * worlds run by run use wide limits. This law performs their operations under a backlog, and checks what a limit promises.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Execution } from '../../../../src/client/responses.ts';
 import { isExcused } from '../exceptions.ts';
 import { assertSameFacts, collectFacts, type Fact, isReportOf } from '../facts.ts';

@@ -2,7 +2,7 @@
  * Laws about settings that must not matter. A default that is spelled out, a limit that is never reached and a holiday
  * in ten years all take the node down other code paths, such as those without look-ahead, but must change no run.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { DAY_MS } from '../../../../src/lib/base/time-units.ts';
 import { isExcused } from '../exceptions.ts';
 import { anyNeutralField, type Fields, omitFields, SCHEDULE_FIELDS } from '../fields.ts';

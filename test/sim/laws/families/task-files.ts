@@ -3,7 +3,7 @@
  * years, so it must stay valid whatever has become of its tasks.
  */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isExcused } from '../exceptions.ts';
 import type { Law } from '../law.ts';
 import type { Play, Variation } from '../play.ts';

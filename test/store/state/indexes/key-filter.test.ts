@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import Database from 'better-sqlite3';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BLOOM_BYTES_PER_KEY, BloomFilter } from '../../../../src/lib/collections/bloom-filter.ts';
 import { KeyFilter } from '../../../../src/store/state/indexes/key-filter.ts';
 import { KEY_SCAN_ROWS_MAX } from '../../../../src/store/state/projection-limits.ts';
@@ -60,7 +60,7 @@ randomizedTest('the filter never excludes a key of the file, however writes, sca
     { weight: 1, arbitrary: fc.record({ replacement: fc.array(key) }) },
   );
   return fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 200, size: 'max' }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 200, size: 'max' }), async (steps) => {
       const { keys, respond, filter } = createFakeFile(4);
       for (const one of steps) {
         if ('written' in one) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { serializeDuration } from '../../../../src/lib/text/duration.ts';
 import { mergeHeaders } from '../../../../src/tasks/fields/notification-field.ts';
 import { TASK_FIELD_ENTRIES } from '../../../../src/tasks/fields/task-fields.ts';
@@ -164,9 +164,9 @@ describe('the task form’s create request', () => {
     ]);
   });
 
-  randomizedTest('the create request is valid JSON for any input', () => {
+  randomizedTest('the create request is valid JSON for any input', async () => {
     const typedText = fc.string();
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.record({
           name: typedText,

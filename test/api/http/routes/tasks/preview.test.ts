@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Compile } from 'typebox/compile';
 import { previewSchema } from '../../../../../src/api/http/responses/schemas.ts';
 import { parseDuration } from '../../../../../src/lib/text/duration.ts';
@@ -82,7 +82,7 @@ randomizedTest('a preview matches the actual runs of the created task for random
   let accepted = 0;
   const server = createTestServer();
   await fc.assert(
-    fc.asyncProperty(timing, async (fields) => {
+    fc.property(timing, async (fields) => {
       const shown = await server.inject('POST', '/v1/schedule/preview?count=8', { json: fields });
       const created = await server.inject('POST', '/v1/tasks', { json: { ...fields, callback: CALLBACK } });
       if (created.status !== 201) {
@@ -210,7 +210,7 @@ randomizedTest(
   'for random schedules, previewing a change gives the same times as a preview after applying it',
   async () => {
     await fc.assert(
-      fc.asyncProperty(timing, timing, fc.nat(3), fc.nat(9 * DAY_MS), async (before, after, runs, laterMs) => {
+      fc.property(timing, timing, fc.nat(3), fc.nat(9 * DAY_MS), async (before, after, runs, laterMs) => {
         // Use a fresh clock for each case. A shared clock would soon pass all generated times.
         const server = createTestServer();
         const response = await server.inject('POST', '/v1/tasks', { json: { ...before, callback: CALLBACK } });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { systemClock } from '../../../../../src/lib/base/clock.ts';
 import {
   type AddressRules,
@@ -218,11 +218,11 @@ test('parseCidrs rejects an invalid CIDR and reports its index', () => {
   assert.ok(parseCidrs([' 10.0.0.1 ', '::/0', '0.0.0.0/0']).ok);
 });
 
-randomizedTest('ipv6Bytes parses full, compressed and dotted IPv6 notation to the same bytes', () => {
+randomizedTest('ipv6Bytes parses full, compressed and dotted IPv6 notation to the same bytes', async () => {
   const bytes = fc.uint8Array({ minLength: 16, maxLength: 16 });
   // Many zero groups, because addresses with zeros have several short forms.
   const sparse = fc.array(fc.constantFrom(0, 0, 0, 1, 255), { minLength: 16, maxLength: 16 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(bytes, sparse), (wanted) => {
       const groups = Array.from({ length: 8 }, (_, at) =>
         (((wanted[2 * at] ?? 0) << 8) | (wanted[2 * at + 1] ?? 0)).toString(16),

@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { CallbackOutcome } from '../../../../../src/node/delivery/http/callback.ts';
 import type {
   ClientCertificate,
@@ -472,7 +472,7 @@ randomizedTest(
       'withhold',
     );
     const steps = fc.array(fc.tuple(action, fc.nat(11)), { minLength: 40, maxLength: 60 });
-    const property = fc.asyncProperty(steps, async (plan) => {
+    const property = fc.property(steps, async (plan) => {
       const { sender, replies, clock, target, close } = await setUp(t, { namespaces: null }, 4);
       const attempts: { readonly request: OutgoingRequest; readonly outcomes: CallbackOutcome[] }[] = [];
       const send = (atMostOnce: boolean): void => {

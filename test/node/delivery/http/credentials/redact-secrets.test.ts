@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type ExposedSecrets, redactSecrets } from '../../../../../src/tasks/callbacks/redact-secrets.ts';
 import { countCharacterReads } from '../../../../support/count-character-reads.ts';
 import { randomizedTest } from '../../../../support/randomized.ts';
@@ -75,10 +75,10 @@ describe('secret redaction', () => {
   });
 });
 
-randomizedTest('any secret is redacted in any encoding and any surrounding text', () => {
+randomizedTest('any secret is redacted in any encoding and any surrounding text', async () => {
   const visible = fc.string({ unit: fc.integer({ min: 0x21, max: 0x7e }).map((code) => String.fromCharCode(code)) });
   const encoders = fc.constantFrom(...Object.values(ENCODERS));
-  fc.assert(
+  await fc.assert(
     fc.property(visible, visible, visible, encoders, (before, middle, after, encode) => {
       const secret = `S3cr${middle}eT`;
       const text = redact(`${before} ${encode(secret)} ${after}`, secret);

@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { systemClock } from '../../../../../src/lib/base/clock.ts';
 import { ok } from '../../../../../src/lib/base/result.ts';
 import { RESULT_BYTES_MAX } from '../../../../../src/lib/text/run-result.ts';
@@ -105,7 +105,7 @@ randomizedTest('in any charset, compression and chunking, the verdict equals tha
       cuts: fc.array(fc.nat(), { maxLength: 100, size: 'max' }),
     });
     await fc.assert(
-      fc.asyncProperty(cases, async ({ message, contains, notContains, code, compression, cuts }) => {
+      fc.property(cases, async ({ message, contains, notContains, code, compression, cuts }) => {
         const text = code === null ? message : JSON.stringify({ code, message });
         const bytes = compression?.[1](encode(text)) ?? encode(text);
         const starts = [0, ...cuts.map((cut) => cut % (bytes.length + 1))].sort((a, b) => a - b);

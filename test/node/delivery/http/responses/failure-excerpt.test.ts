@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createMaskedNode } from '../../../../../src/api/http/auth/masked-node.ts';
 import { ok } from '../../../../../src/lib/base/result.ts';
 import type { SchedulerNode } from '../../../../../src/node/api.ts';
@@ -295,15 +295,10 @@ randomizedTest('any body yields a bounded excerpt, and no cut splits a character
   const read = await openReader(t);
   const texts = fc.string({ unit: fc.constantFrom(...'aé失😀'), maxLength: 1_000, size: 'max' });
   await fc.assert(
-    fc.asyncProperty(
-      texts,
-      fc.uint8Array({ maxLength: 3_000, size: 'max' }),
-      fc.nat(1_200),
-      async (body, bytes, chars) => {
-        assert.doesNotMatch(await read({ body, headers: { location: `/${'a'.repeat(chars)}` } }), /\ufffd/);
-        await read({ body: Buffer.from(bytes) });
-      },
-    ),
+    fc.property(texts, fc.uint8Array({ maxLength: 3_000, size: 'max' }), fc.nat(1_200), async (body, bytes, chars) => {
+      assert.doesNotMatch(await read({ body, headers: { location: `/${'a'.repeat(chars)}` } }), /\ufffd/);
+      await read({ body: Buffer.from(bytes) });
+    }),
     { numRuns: 30 },
   );
 });
@@ -347,7 +342,7 @@ randomizedTest('no cut shows four characters of a secret in an excerpt, an alert
   const secrets = fc.stringMatching(/^[QJ]{5}[/+=][QJ]{0,4}[/+=][QJ]{5}$/);
   for (const [cut, buildPage] of Object.entries(CUTS))
     await fc.assert(
-      fc.asyncProperty(secrets, fc.constantFrom(...ENCODINGS), async (secret, encode) => {
+      fc.property(secrets, fc.constantFrom(...ENCODINGS), async (secret, encode) => {
         const url = `https://shop.example/?token=${encodeURIComponent(secret)}`;
         for (let at = 0; at <= encode(secret).length; at += 1) {
           const page = buildPage(encode(secret), at);
@@ -381,7 +376,7 @@ randomizedTest('no shortened stack shows four characters of a secret, even of on
   const frame = '#1 /var/www/html/src/Importer.php(10): step ';
   const threeWords = fc.array(fc.stringMatching(/^[QJ]{5,7}$/), { minLength: 3, maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(threeWords, fc.constantFrom('\n', '\r\n'), async (allWords, newline) => {
+    fc.property(threeWords, fc.constantFrom('\n', '\r\n'), async (allWords, newline) => {
       // The secret begins in a kept frame or in a dropped one, and likewise ends in either.
       for (const lines of [1, 2, 3])
         for (const first of [0, 1, depth - lines - 1, depth - lines]) {
