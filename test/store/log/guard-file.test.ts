@@ -78,7 +78,7 @@ describe('the guard file', () => {
           for (let at = 0; at < now.length; at += 1) {
             const before = onDisk[at] ?? 0;
             if (now[at] === before) continue;
-            const garbage: number = noise.next().value;
+            const { value: garbage = 0 } = noise.next();
             torn[at] = garbage % 3 === 0 ? before : garbage % 3 === 1 ? (now[at] ?? 0) : garbage;
           }
           writeFileSync(path, torn);
