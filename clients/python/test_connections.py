@@ -1,7 +1,5 @@
 """Tests the reuse of connections against a server that counts them. The tests of TLS need openssl."""
 
-from __future__ import annotations
-
 import copy
 import json
 import os
@@ -186,7 +184,7 @@ class Connections(unittest.TestCase):
         self.assertEqual(len(self.requests), 3)
 
     def test_an_unfinished_request_discards_its_connection(self) -> None:
-        for error, raised in ((KeyboardInterrupt, KeyboardInterrupt), (socket.timeout, xcron.XcronError)):
+        for error, raised in ((KeyboardInterrupt, KeyboardInterrupt), (TimeoutError, xcron.XcronError)):
             self.post()
             [connection] = _pool._idle
             with patch.object(HTTPResponse, "begin", side_effect=error), self.assertRaises(raised):

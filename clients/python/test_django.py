@@ -10,7 +10,7 @@ import tempfile
 import threading
 import time
 import unittest
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
@@ -138,7 +138,7 @@ class Backend(unittest.TestCase):
         added = add.enqueue(1, second=2)
         retried = asyncio.run(fails_once_and_has_a_name_that_is_longer_than_the_name_of_a_job_can_be.aenqueue())
         opaque = returns_no_json.using(backend="default").enqueue()
-        overdue = add.using(run_after=datetime(2020, 1, 1, tzinfo=timezone.utc), queue_name="Bulk_mail").enqueue(4)
+        overdue = add.using(run_after=datetime(2020, 1, 1, tzinfo=UTC), queue_name="Bulk_mail").enqueue(4)
         undeclared = nodes.call("POST", "/v1/jobs", {"jobs": [{"app": "shop", "job": "os.getpid"}]})["items"][0]
 
         def stop_when_finished() -> None:
@@ -206,7 +206,7 @@ class Backend(unittest.TestCase):
             self.assertIn("chores.sweep", default_task_backend.app()._jobs)
 
     def test_stores_the_options_of_a_call(self) -> None:
-        at = datetime.now(timezone.utc).replace(microsecond=0) + timedelta(days=1)
+        at = datetime.now(UTC).replace(microsecond=0) + timedelta(days=1)
         for priority, level in ((100, 1), (49, 2), (0, 3), (-1, 4), (-50, 5)):
             sent = add.using(run_after=at, priority=priority).enqueue((1, 2), second=3)
             stored: Any = nodes.get(sent.id)
@@ -308,7 +308,7 @@ class Transactions(unittest.TestCase):
         self.assertEqual((self.stored(), hooks), (["sent"], ["ran"]))
 
     def test_run_after_becomes_a_delay_so_that_the_retention_applies(self) -> None:
-        at = datetime.now(timezone.utc) + timedelta(days=3650)
+        at = datetime.now(UTC) + timedelta(days=3650)
         with patch.object(xcron.Job, "_submit", autospec=True, side_effect=xcron.Job._submit) as submit:
             with transaction.atomic():
                 result = echo.using(run_after=at).enqueue(1)
@@ -353,7 +353,7 @@ class Transactions(unittest.TestCase):
                 _, second = echo.enqueue(2), add.enqueue(3)
                 transaction.on_commit(lambda: hooks.append("ran"))
         self.assertEqual((self.stored(), hooks, len(logs.output)), ([2], ["ran"], 2))
-        for result, line in zip((first, second), logs.output):
+        for result, line in zip((first, second), logs.output, strict=True):
             self.assertRegex(line, rf"^ERROR.* {__name__}.add \(id {result.id}\) may be lost")
             self.assertEqual((result.status, result.errors[0].exception_class), ("FAILED", xcron.XcronError))
 

@@ -1,7 +1,6 @@
 """Tests the public names of the package. These tests need no node."""
 
 import pickle
-import sys
 import typing
 import unittest
 
@@ -28,7 +27,6 @@ class ExportsTest(unittest.TestCase):
                 self.assertEqual(value.__module__, "xcron")
                 self.assertIs(pickle.loads(pickle.dumps(value)), value)
 
-    @unittest.skipIf(sys.version_info < (3, 10), "Python 3.9 cannot evaluate X | None")
     def test_type_hints_resolve(self) -> None:
         for name in CLASSES_AND_FUNCTIONS:
             with self.subTest(name):

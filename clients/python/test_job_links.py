@@ -1,7 +1,7 @@
 """Tests `after` in tasks and jobs against the node at XCRON_URL."""
 
 import unittest
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, cast
 from unittest.mock import patch
 
@@ -136,7 +136,7 @@ class Jobs(AppTestCase):
         self.assertTrue(load.enqueue(1).cancel())
 
     def test_a_worker_starts_although_its_chain_has_ended(self) -> None:
-        ended = {"schedule": DISTANT_CRON, "ends_at": datetime.now(timezone.utc) - timedelta(hours=1)}
+        ended = {"schedule": DISTANT_CRON, "ends_at": datetime.now(UTC) - timedelta(hours=1)}
         self.start(define(self.app, extract=ended, load={"after": ["extract"]}, mail={"after": ["load"]}))
         self.assertEqual(len(self.errors), 3)
 

@@ -2,7 +2,7 @@
 
 import typing
 import unittest
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from typing import Any
 from unittest.mock import patch
 from uuid import uuid4
@@ -37,7 +37,7 @@ class Options(AppTestCase):
             self.assertEqual({*hours, task["history"]["age"], task["start_within"]}, {"1h"})
             self.assertEqual(task["description"], "Yearly")
             self.assertEqual(task["retry"]["backoff"], "1500ms")
-        updated = nodes.update(created["id"], {"timezone": timezone.utc, "jitter": None, "timeout": HOUR})
+        updated = nodes.update(created["id"], {"timezone": UTC, "jitter": None, "timeout": HOUR})
         self.assertEqual([updated["timezone"], updated["jitter"], updated["timeout"]], ["UTC", None, "1h"])
 
     def test_a_success_rule_is_returned_unchanged(self) -> None:

@@ -4,11 +4,12 @@ import json
 import random
 import typing
 import unittest
+from collections.abc import Callable
 from dataclasses import dataclass, field, make_dataclass
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from enum import Enum
 from http import HTTPStatus
-from typing import Any, Callable, Literal, Optional, TypedDict, Union, cast
+from typing import Any, Literal, TypedDict, cast
 from unittest.mock import patch
 from uuid import UUID, uuid4
 
@@ -87,7 +88,7 @@ class Generator:
         choose = self.random.choice
         kind = choose(["leaf", "list", "dict", "optional", "union", "union", "class", "class", "typed_dict"])
         if depth == 0 or kind == "leaf":
-            zones = [None, timezone.utc, timezone(timedelta(hours=-5))]
+            zones = [None, UTC, timezone(timedelta(hours=-5))]
             leaves: list[tuple[Any, list[Any]]] = [
                 (int, [0, 2, -(2**63)]),
                 (float, [0.5, 2.0]),
@@ -108,21 +109,19 @@ class Generator:
         if kind == "dict":
             return dict[str, hint], lambda: {choose("ab"): sample()}  # type: ignore[valid-type]
         if kind == "optional":
-            return Optional[hint], lambda: choose([sample(), None])
+            return hint | None, lambda: choose([sample(), None])
         if kind == "union":
             self.may_be_rejected = True
-            return Union[hint, other], lambda: choose([sample, sample_other])()
+            return hint | other, lambda: choose([sample, sample_other])()
         if kind == "typed_dict":
-            return self.define_dict({"a": hint, "b": other}), lambda: {"a": sample(), "b": sample_other()}
+            typed_dict = cast(Any, TypedDict)("Fields", {"a": hint, "b": other})
+            return typed_dict, lambda: {"a": sample(), "b": sample_other()}
         base = self.define("Base", {"a": hint})
         extended = self.define("Extended", {"b": other}, base)
         samplers = [lambda: base(a=sample()), lambda: extended(a=sample(), b=sample_other())]
-        declared = choose([base, extended, Union[base, extended], Union[extended, base]])
+        declared = choose([base, extended, base | extended, extended | base])
         self.may_be_rejected |= declared is base
         return declared, samplers[1] if declared is extended else lambda: choose(samplers)()
-
-    def define_dict(self, members: dict[str, Any]) -> Any:
-        return cast(Any, TypedDict)("Fields", members)
 
 
 def describe(value: Any) -> Any:
@@ -157,8 +156,8 @@ class Payloads(unittest.TestCase):
         check_generated(self, Generator, 400)
 
     def test_a_union_selects_the_type_that_was_sent(self) -> None:
-        for options, sent in [((Charge, Refund), Refund(7, 500)), ((datetime, date), date(2030, 1, 1))]:
-            for hint in (Union[options], Union[options[::-1]]):
+        for one, other, sent in [(Charge, Refund, Refund(7, 500)), (datetime, date, date(2030, 1, 1))]:
+            for hint in (one | other, other | one):
                 self.assertEqual(describe(deliver(hint, sent)), describe(sent))
 
     def test_conversions_to_and_from_json_remain(self) -> None:
@@ -168,8 +167,8 @@ class Payloads(unittest.TestCase):
             (dict, {None: 1, "a": 2}, {"null": 1, "a": 2}),
             (dict, {HTTPStatus.OK: Consent.UNKNOWN}, {"200": None}),
             (dict[str, Any], {"id": id}, {"id": str(id)}),
-            (Union[UUID, dict[str, Any]], {"id": id}, {"id": str(id)}),
-            (Union[Charge, Refund], {"order": 7, "cents": 1, "new": 0}, Refund(7, 1)),
+            (UUID | dict[str, Any], {"id": id}, {"id": str(id)}),
+            (Charge | Refund, {"order": 7, "cents": 1, "new": 0}, Refund(7, 1)),
             (typing.Sequence[str], (id,), [str(id)]),
             (UUID, str(id), id),
         ]
@@ -183,7 +182,7 @@ class Payloads(unittest.TestCase):
         cases: list[tuple[Any, Any, str]] = [
             (list[Charge], [Refund(7, 500)], "data/0: .*Refund would arrive as Charge"),
             (make_dataclass("Order", [("charge", Charge)]), {"charge": Refund(7, 500)}, "data/charge: "),
-            (dict[str, Union[str, UUID]], {"id": uuid4()}, "data/id: .*UUID would arrive as str"),
+            (dict[str, str | UUID], {"id": uuid4()}, "data/id: .*UUID would arrive as str"),
             (datetime, date(2030, 1, 1), "data: .*date would arrive as datetime"),
             (Ticket, Ticket(), "data/id: "),
             (list[UUID], ["7"], "data/0: "),
@@ -196,7 +195,7 @@ class Payloads(unittest.TestCase):
                 deliver(hint, sent)
 
 
-def purge(days: Optional[int] = 30) -> Optional[int]:
+def purge(days: int | None = 30) -> int | None:
     return days
 
 
@@ -219,7 +218,7 @@ class Handlers(unittest.TestCase):
         self.assertEqual(define(purge)(days=3), 3)
 
     def test_only_the_annotation_of_the_parameter_is_resolved(self) -> None:
-        def count(charge: "Charge") -> int:
+        def count(charge: "Charge") -> int:  # noqa: UP037
             return charge.order
 
         count.__annotations__["return"] = "Missing"

@@ -3,18 +3,15 @@
 import unittest
 from datetime import date, datetime
 from functools import partial
-from typing import Annotated, Any, Generic, Literal, Optional, TypeVar, Union, cast
+from typing import Annotated, Any, Literal
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 from pydantic import AfterValidator, BaseModel, Field, RootModel, SecretStr, create_model
-from typing_extensions import TypedDict
 
 import xcron
 from test_jobs import AppTestCase
 from test_payloads import Color, Generator, check_generated, define, deliver, sent_by
-
-T = TypeVar("T")
 
 
 class Invoice(BaseModel, strict=True):
@@ -62,14 +59,14 @@ class Models(AppTestCase):
 class Patch(BaseModel):
     kind: Literal["user"] = "user"
     id: UUID = Field(default_factory=uuid4)
-    name: Optional[str] = None
-    email: Optional[str] = None
+    name: str | None = None
+    email: str | None = None
     is_active: bool = True
     tags: list[str] = Field(default_factory=list)
     details: Any = None
 
 
-class Box(BaseModel, Generic[T]):
+class Box[T](BaseModel):
     item: T
 
 
@@ -80,10 +77,7 @@ class ModelGenerator(Generator):
         if base is not None and not issubclass(base, BaseModel):
             return super().define(name, members, base)
         declared: dict[str, Any] = {member: (hint, ...) for member, hint in members.items()}
-        return create_model(name, __base__=base, note=(Optional[str], None), limit=(int, 5), **declared)
-
-    def define_dict(self, members: dict[str, Any]) -> Any:
-        return cast(Any, TypedDict)("Fields", members)  # Before Python 3.12, Pydantic rejects that of typing.
+        return create_model(name, __base__=base, note=(str | None, None), limit=(int, 5), **declared)
 
 
 class RoundTrips(unittest.TestCase):
@@ -116,7 +110,7 @@ class RoundTrips(unittest.TestCase):
         self.assertEqual(deliver(Patch, changed), changed)
         self.assertIs(deliver(Any, Patch())["is_active"], True)
         small, large = create_model("Small", cents=(int, 0)), create_model("Large", euros=(int, 0))
-        self.assertEqual(deliver(Union[small, large], large()), large())
+        self.assertEqual(deliver(small | large, large()), large())
 
     def test_a_time_in_the_repeated_hour_keeps_its_instant(self) -> None:
         for fold in (0, 1):
@@ -126,11 +120,11 @@ class RoundTrips(unittest.TestCase):
 
     def test_a_change_names_its_field(self) -> None:
         special = create_model("Special", __base__=Patch, level=(int, 1))
-        small, large = create_model("Small"), create_model("Large", note=(Optional[str], None))
+        small, large = create_model("Small"), create_model("Large", note=(str | None, None))
         cases: list[tuple[Any, Any, str]] = [
-            (Union[large, small], large(), "data/note: .*would arrive as set"),
+            (large | small, large(), "data/note: .*would arrive as set"),
             (Box[Patch], Box[Patch](item=special()), "data/item: .*Special would arrive as Patch"),
-            (Box[dict[Union[int, str], int]], Box(item={1: 2}), "data/item/1: .*int would arrive as str"),
+            (Box[dict[int | str, int]], Box(item={1: 2}), "data/item/1: .*int would arrive as str"),
             (Box[Any], Box(item=float("nan")), "data/item: "),
             (Box[Any], Box(item=SecretStr("a")), "data/item: "),
             (Any, [Login(password=SecretStr("a"))], "data/0/password: "),

@@ -6,7 +6,7 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import xcron
 from xcron.testing import FakeQueue
@@ -47,7 +47,7 @@ class FakeQueueTest(unittest.TestCase):
         with FakeQueue() as queue:
             pay.enqueue(Order(1))
             later = ship.schedule(Order(2), delay=60)
-            ship.schedule(Order(3), at=datetime(2020, 1, 1, tzinfo=timezone.utc))
+            ship.schedule(Order(3), at=datetime(2020, 1, 1, tzinfo=UTC))
             self.assertEqual((queue.jobs[0].name, queue.jobs[0].data), ("pay", Order(1)))
             queue.run()
             self.assertEqual([job.result for job in queue.jobs], [None, None, [3, 1], [1, 1]])

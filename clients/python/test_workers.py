@@ -126,6 +126,20 @@ class Middleware(AppTestCase):
             self.assertRegex(self.failure_of(job.enqueue(job.name))["excerpt"] or "", "^translated: KeyError")
         self.assertEqual(events, [True] * 5)
 
+    def test_annotations_may_name_a_class_that_is_defined_later(self) -> None:
+        @self.app.middleware
+        def surround(run: xcron.Run) -> Iterator[Later]:
+            yield Later()
+
+        @self.app.job
+        def double(number: int) -> int | Later:
+            return 2 * number
+
+        class Later: ...
+
+        self.start(self.app)
+        self.assertEqual(double.enqueue(2).result(60), 4)
+
     def test_wrong_middleware_is_named(self) -> None:
         self.assertRaisesRegex(TypeError, "without `async`", self.app.middleware, asyncio.sleep)
         self.app.middleware(cast(Any, id))
@@ -173,16 +187,12 @@ class Failures(AppTestCase):
         until(lambda: "the body of a job must be" in str(self.errors))
 
     def test_the_members_of_an_exception_group_are_stored(self) -> None:
-        class Group(Exception):
-            def __init__(self, *members: Exception) -> None:
-                super().__init__("group")
-                self.exceptions = members
-
         declined = ValueError("card declined")
-        group = Group(Group(declined), *(OSError(number) for number in range(100)))
+        group = ExceptionGroup("all", [ExceptionGroup("cards", [declined]), *map(OSError, range(100))])
         declined.__context__ = group
         result = _error_result(group)
-        self.assertRegex(result["text"], "^Group: group: Group: group: ValueError: card declined: OSError: 0.*4$")
+        groups = r"ExceptionGroup: all \(101 sub-exceptions\): ExceptionGroup: cards \(1 sub-exception\)"
+        self.assertRegex(result["text"], f"^{groups}: ValueError: card declined: OSError: 0.*4$")
         self.assertIn("Caused by: ValueError: card declined", result["error"]["stack"])
 
     def test_a_lost_lease_is_reported(self) -> None:
@@ -238,7 +248,7 @@ def echo(action):
 
 
 class Command(AppTestCase):
-    def work(self, *arguments: str) -> "subprocess.CompletedProcess[str]":
+    def work(self, *arguments: str) -> subprocess.CompletedProcess[str]:
         with tempfile.TemporaryDirectory(prefix="xcron-") as folder:
             Path(folder, "shop.py").write_text(MODULE)
             Path(folder, "broken.py").write_text("import missing")

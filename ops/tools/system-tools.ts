@@ -110,7 +110,7 @@ export const SYSTEM_TOOLS: readonly SystemTool[] = [
   {
     command: 'python3',
     debianPackage: 'python3',
-    installHint: 'install it ("brew install python")',
+    installHint: 'install Python 3.15 ("brew install python")',
     neededFor: 'the client for Python',
   },
   NATS_SERVER,

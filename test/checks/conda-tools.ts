@@ -13,7 +13,7 @@ export function findCondaTool(command: string, packageName: string): string | nu
   return findOnPath(command) ?? installCondaTool(command, packageName);
 }
 
-/** Like `findCondaTool`, but ignores PATH. The package can have a version, as in `python=3.12`. */
+/** Like `findCondaTool`, but ignores PATH. The package can have a version, as in `NAME=VERSION`. */
 export function installCondaTool(command: string, packageName: string): string | null {
   const prefix = join(CACHE, packageName.replace('=', '-'));
   const installed = join(prefix, 'bin', command);

@@ -12,7 +12,7 @@ import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
 import { runDjangoGuide } from './django-guide.ts';
-import { findPythonForDjango, hasVenv } from './python.ts';
+import { hasVenv } from './python.ts';
 
 /** Lints the Python SDK, installs it outside the checkout as its guide says, and runs the guide's application. */
 const PAGE = readFileSync(join(ROOT, 'docs', 'python-sdk.md'), 'utf8');
@@ -42,12 +42,12 @@ clinic.remind.enqueue_many([xcron.JobItem("Ada")])  # type: ignore[arg-type]
 clinic.app.job(retyr={})  # type: ignore[call-overload]
 `;
 
-const PRODUCER = `from datetime import datetime, timezone
+const PRODUCER = `from datetime import UTC, datetime
 import clinic
 clinic.book("7", "Grace", "2099-03-01T10:00:00Z")
 clinic.book("8", "Alan", "2099-03-01T10:00:00Z")
 assert clinic.cancel("8")
-clinic.book("7", "Ada", datetime.now(timezone.utc)).result(120)
+clinic.book("7", "Ada", datetime.now(UTC)).result(120)
 assert clinic.app.client.run("key:clinic:report")["timezone"] == "Europe/London"
 `;
 
@@ -76,7 +76,7 @@ before(() => {
 after(() => removeOwn(folder));
 
 test('the SDK passes ruff and mypy', { skip }, () => {
-  run('ruff check .; ruff format --diff .; mypy --strict --python-version 3.9 .', sdk);
+  run('ruff check .; ruff format --diff .; mypy --strict .', sdk);
 });
 
 test('jobs validate their payloads with Pydantic', { skip }, (t) =>
@@ -84,10 +84,8 @@ test('jobs validate their payloads with Pydantic', { skip }, (t) =>
 );
 
 test('the Django backend runs tasks', { skip }, async (t) => {
-  const python = findPythonForDjango();
-  if (python === null) return t.skip('neither Python 3.12 nor micromamba is installed');
   // Django stays out of the other environment, where the SDK must pass mypy without it.
-  run(`'${python}' -m venv django-venv; django-venv/bin/pip -q install --no-compile django==6.0.11`);
+  run('python3 -m venv django-venv; django-venv/bin/pip -q install --no-compile django==6.1.4');
   for (const file of ['test_django.py', 'test_django_connections.py'])
     await runClientTestSuite(t, 'python', join(folder, 'django-venv', 'bin', 'python'), '-B', file);
   await t.test('with the settings and the token of its guide', (t) =>

@@ -7,7 +7,7 @@ import { findInitdb, startPostgres } from '../bench/postgres.ts';
 import { runClientTestSuite } from '../client/client-suite-runner.ts';
 import { openGuideNode } from '../e2e/guide-tokens.ts';
 import { DJANGO_PAGE, listWorkerArguments, readGuideSettings } from './django-guide.ts';
-import { findPythonForDjango } from './python.ts';
+import { hasVenv } from './python.ts';
 
 const DJANGO_VERSIONS = ['5.2.20', '6.1.4'];
 /** Wagtail's search is in modelsearch, which declares its task with django-tasks on every version of Django. */
@@ -22,9 +22,8 @@ DATABASES["default"].update(HOST="127.0.0.1", PORT=${port})
 
 for (const version of DJANGO_VERSIONS)
   test(`Wagtail on Django ${version} finds the ten pages that a bulk action has published`, async (t) => {
-    const systemPython = findPythonForDjango();
     const initdb = findInitdb();
-    if (systemPython === null) return t.skip('neither Python 3.12 nor micromamba is installed');
+    if (!hasVenv) return t.skip('python3-venv is not installed');
     if (initdb === null) return t.skip('the Debian package postgresql is not installed');
     const { url, folder, createNamedToken, start } = await openGuideNode(t);
     await using cleanup = new AsyncDisposableStack();
@@ -35,7 +34,7 @@ for (const version of DJANGO_VERSIONS)
       return output();
     }
 
-    await run(systemPython, '-m', 'venv', 'venv');
+    await run('python3', '-m', 'venv', 'venv');
     await run(python, '-m', 'pip', '-q', 'install', '--no-compile', `django==${version}`, ...PACKAGES);
     await run(join(folder, 'venv', 'bin', 'wagtail'), 'start', 'shop', '.');
     const { port } = await startPostgres(cleanup, initdb);

@@ -1,12 +1,7 @@
 """
-Jobs, a client and a worker for xcron. Install it with pip, or copy this folder into your project. It needs Python 3.9
+Jobs, a client and a worker for xcron. Install it with pip, or copy this folder into your project. It needs Python 3.15
 or newer, and no packages. docs/python-sdk.md shows how to use it.
 """
-
-# typing.get_type_hints resolves the annotations of a class in its __module__, so it needs these names here.
-from collections.abc import Mapping, Sequence  # noqa: F401
-from datetime import datetime, tzinfo  # noqa: F401
-from typing import Any, Literal  # noqa: F401
 
 from ._app import App
 from ._client import Client
@@ -45,9 +40,6 @@ from ._types import (
     SuccessRule,
     Task,
     TaskInShort,
-    _Id,  # noqa: F401
-    _JobError,  # noqa: F401
-    _MemberDuration,  # noqa: F401
 )
 from ._webhook import HeaderItems, verify
 from ._worker import Receiver

@@ -1,24 +1,21 @@
 """The job API: an app and its worker."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import re
 import threading
 import time
-import typing
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from contextvars import Context
 from functools import partial
-from typing import Any, Protocol, TypedDict, TypeVar, overload
+from typing import Any, Protocol, TypedDict, Unpack, overload
 
 from ._client import Client
 from ._error_reporting import _log
 from ._errors import NonRetryableError, XcronError, _has_schedule_ended
 from ._event_loop import _await_inline, _resolve
-from ._job import Job, _Data, _JobSettings, _log_warnings, _Return
+from ._job import Job, _JobSettings, _log_warnings, _signature_of
 from ._job_links import _check_upstream_jobs, _sort_upstream_first
 from ._key_order import _KeyOrder
 from ._options import _DECLARED_FIELDS
@@ -28,12 +25,9 @@ from ._run import Run, _current_run, _parse_envelope
 from ._types import Duration, Task
 from ._worker import Receiver
 
-if typing.TYPE_CHECKING:
-    from typing_extensions import Unpack
-
 _DECLARING_JOBS_MAX = 200  # A node accepts the settings of this many jobs in a poll.
 
-_Middleware = TypeVar("_Middleware", bound="Callable[[Run], Iterator[object] | AbstractContextManager[object]]")
+_Middleware = Callable[[Run], Iterator[object] | AbstractContextManager[object]]
 
 
 class _WorkOptions(TypedDict, total=False):
@@ -45,9 +39,9 @@ class _WorkOptions(TypedDict, total=False):
 
 class _JobDecorator(Protocol):
     @overload
-    def __call__(self, handler: Callable[[_Data], _Return], /) -> Job[_Data, _Return]: ...
+    def __call__[Data, Return](self, handler: Callable[[Data], Return], /) -> Job[Data, Return]: ...
     @overload
-    def __call__(self, handler: Callable[[], _Return], /) -> Job[None, _Return]: ...
+    def __call__[Return](self, handler: Callable[[], Return], /) -> Job[None, Return]: ...
 
 
 class App:
@@ -63,9 +57,9 @@ class App:
         self._key_order = _KeyOrder()
 
     @overload
-    def job(self, handler: Callable[[_Data], _Return], /) -> Job[_Data, _Return]: ...
+    def job[Data, Return](self, handler: Callable[[Data], Return], /) -> Job[Data, Return]: ...
     @overload
-    def job(self, handler: Callable[[], _Return], /) -> Job[None, _Return]: ...
+    def job[Return](self, handler: Callable[[], Return], /) -> Job[None, Return]: ...
     @overload
     def job(self, /, **settings: Unpack[_JobSettings]) -> _JobDecorator: ...
     def job(self, handler: Any = None, /, **settings: Any) -> Any:
@@ -96,7 +90,7 @@ class App:
         self._jobs[name] = Job(self, handler, name, settings)
         return self._jobs[name]
 
-    def middleware(self, hook: _Middleware) -> _Middleware:
+    def middleware[Hook: _Middleware](self, hook: Hook) -> Hook:
         """
         Decorates a generator function that yields once, or a function that returns a context manager. It gets the run,
         and surrounds every handler in the handler's thread or task. The first middleware is the outermost.
@@ -105,7 +99,7 @@ class App:
         if not callable(hook) or inspect.iscoroutinefunction(hook) or inspect.isasyncgenfunction(inspect.unwrap(hook)):
             raise TypeError("middleware must be a function without `async`, because it also surrounds sync handlers")
         try:
-            inspect.signature(hook).bind("run")
+            _signature_of(hook).bind("run")
         except TypeError:
             raise TypeError("middleware takes only the run, and yields where the handler runs") from None
         self._middleware.append(contextmanager(hook) if inspect.isgeneratorfunction(hook) else hook)

@@ -1,7 +1,5 @@
 """Sends jobs in requests of `POST /v1/jobs`, and gives each job one outcome."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Sequence
@@ -121,7 +119,7 @@ def _send_request(client: Client, entries: Sequence[_Entry]) -> dict[_Entry, Xcr
     if len(receipts) != len(entries):
         raise XcronError(f"the response has {len(receipts)} results for {len(entries)} jobs")
     retried = {}
-    for entry, receipt in zip(entries, receipts):
+    for entry, receipt in zip(entries, receipts, strict=True):
         if "error" not in receipt:
             is_duplicate, version = receipt.get("duplicate", False), receipt.get("version")
             entry.outcome = EnqueuedJob(

@@ -1,7 +1,5 @@
 """The event with which a worker cancels a handler."""
 
-from __future__ import annotations
-
 import threading
 
 
@@ -17,8 +15,6 @@ class _Cancellation(threading.Event):
 
     def is_set(self) -> bool:
         return self._record(super().is_set())
-
-    isSet = is_set  # In Python 3.9, the inherited alias bypasses an override.
 
     def wait(self, timeout: float | None = None) -> bool:
         return self._record(super().wait(timeout))

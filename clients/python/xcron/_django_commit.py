@@ -1,7 +1,5 @@
 """Defers an enqueue until the open transactions of this thread have committed."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

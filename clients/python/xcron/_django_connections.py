@@ -1,7 +1,5 @@
 """Closes Django's database connections around a job, as Django does around a request. It never imports Django."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Awaitable
 from typing import Any

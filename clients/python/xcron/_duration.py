@@ -1,7 +1,5 @@
 """Converts durations. Strings have the syntax of src/lib/text/duration.ts."""
 
-from __future__ import annotations
-
 import math
 import re
 from datetime import timedelta

@@ -1,10 +1,7 @@
 """Converts request bodies, timestamps and IDs to and from the formats of the API."""
 
-from __future__ import annotations
-
 import json
-import re
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from numbers import Integral
 from typing import Any
 from uuid import UUID
@@ -27,7 +24,7 @@ def _encode_datetime(value: object) -> str:
         # Use the status that a node would return, because callers forward it.
         problem = {"code": "validation_failed", "status": 400}
         raise XcronError(f"{value} has no time zone: {remedy}", problem, was_sent=False)
-    return value.astimezone(timezone.utc).isoformat(timespec="milliseconds")
+    return value.astimezone(UTC).isoformat(timespec="milliseconds")
 
 
 def _parse_times(value: Any) -> Any:
@@ -39,17 +36,11 @@ def _parse_times(value: Any) -> Any:
     return {
         name: one
         if name in ("body", "headers", "result", "success_if")
-        else _parse_time(one)
+        else datetime.fromisoformat(one)
         if isinstance(one, str) and (name in ("at", "next", "through") or name.endswith("_at"))
         else _parse_times(one)
         for name, one in value.items()
     }
-
-
-def _parse_time(text: str) -> datetime:
-    # Before Python 3.11, fromisoformat accepts no Z suffix, and only fractions of three or six digits.
-    text = re.sub(r"\.\d+", lambda fraction: fraction[0][:7].ljust(7, "0"), text)
-    return datetime.fromisoformat(text.replace("Z", "+00:00"))
 
 
 def _format_id(option: str, value: object) -> str:

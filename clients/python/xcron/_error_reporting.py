@@ -1,7 +1,5 @@
 """Reports a handler's error to the log and to the node."""
 
-from __future__ import annotations
-
 import logging
 import math
 import traceback
@@ -56,7 +54,7 @@ def _error_result(error: BaseException) -> dict[str, Any]:
 
 def _format_traceback(error: BaseException) -> str:
     """Has Python's order, and omits whole entries from the start to fit."""
-    entries = traceback.format_exception(type(error), error, error.__traceback__)
+    entries = traceback.format_exception(error)
     kept = [_join_within([entry.rstrip("\n")], "", _TEXT_MAX) for entry in entries]
     while len("\n".join(kept).encode()) > _STACK_BYTES_MAX:
         kept[:2] = ["[truncated]"]
@@ -66,11 +64,9 @@ def _format_traceback(error: BaseException) -> str:
 def _list_causes(error: BaseException, found: list[BaseException]) -> list[BaseException]:
     """Lists an error, the members of an exception group and their causes, depth first."""
     found.append(error)
-    members: tuple[object, ...] = ()
-    with suppress(Exception):  # The backport for Python 3.9 has this attribute too.
-        members = tuple(getattr(error, "exceptions", ())[:_CAUSES_MAX])
+    members = error.exceptions[:_CAUSES_MAX] if isinstance(error, BaseExceptionGroup) else ()
     for cause in (*members, error.__cause__ if error.__suppress_context__ else error.__context__):
-        if isinstance(cause, BaseException) and len(found) < _CAUSES_MAX and all(cause is not one for one in found):
+        if cause is not None and len(found) < _CAUSES_MAX and all(cause is not one for one in found):
             _list_causes(cause, found)
     return found
 

@@ -1,7 +1,5 @@
 """Runs async handlers on an event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import sys

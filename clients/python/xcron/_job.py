@@ -1,18 +1,16 @@
 """A job: its options, and the calls that enqueue it."""
 
-from __future__ import annotations
-
 import dis
 import inspect
-import sys
 import time
 import typing
+from annotationlib import Format
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import cached_property, update_wrapper
 from itertools import takewhile
 from types import SimpleNamespace
-from typing import Any, Generic, Literal, Optional, TypedDict, TypeVar, cast
+from typing import Any, Literal, TypedDict, Unpack, cast
 
 from ._batch import _BATCH_BYTES_MAX, _JOB_BYTES_MAX, _JOBS_MAX, _PAYLOAD_BYTES_MAX, _Entry, _not_sent, _send_batch
 from ._client import _call_start, _timed_from
@@ -30,16 +28,10 @@ from ._threads import _write_in_thread
 from ._transport import _request_id
 from ._types import Duration, Instant, NewTask, Retry, Task, _Id
 
-if typing.TYPE_CHECKING:
-    from typing_extensions import Unpack
-
 _TIMING_FIELDS = {"at", "delay", "debounce", "cron"}
 
 # The payload of a call that has none. Unlike None, it selects the default of the parameter.
 _NO_PAYLOAD: Any = inspect.Parameter.empty
-
-_Data = TypeVar("_Data")
-_Return = TypeVar("_Return")
 
 
 class _JobSettings(NewTask, total=False):
@@ -65,24 +57,21 @@ class _Timing(_Options, total=False):
     timezone: str | tzinfo
 
 
-class JobItem(Generic[_Data]):
+class JobItem[Data]:
     """A payload with the options of `enqueue` or `schedule`, for `Job.enqueue_many`."""
 
-    def __init__(self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]) -> None:
+    def __init__(self, data: Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]) -> None:
         self.data = data
         self.key = key
         self._options: dict[str, Any] = {name: value for name, value in options.items() if value is not None}
 
 
-def _parameters_of(handler: Callable[..., object]) -> list[inspect.Parameter]:
-    if sys.version_info >= (3, 14):  # By default, it would evaluate all annotations now.
-        from annotationlib import Format
-
-        return list(inspect.signature(handler, annotation_format=Format.FORWARDREF).parameters.values())
-    return list(inspect.signature(handler).parameters.values())
+def _signature_of(function: Callable[..., object]) -> inspect.Signature:
+    """An annotation may name a class that is defined later, or only for type checkers."""
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
-def _check_items(items: Iterable[_Data]) -> Iterable[_Data]:
+def _check_items[Data](items: Iterable[Data]) -> Iterable[Data]:
     if isinstance(items, (str, bytes, Mapping)):
         raise TypeError(f"enqueue_many() takes an iterable of payloads, not a {type(items).__name__}")
     return items
@@ -99,25 +88,25 @@ def _log_warnings(task: Task) -> None:
         _log.warning("%s: %s", task["key"], warning)
 
 
-class Job(_JobType, Generic[_Data, _Return]):
+class Job[Data, Return](_JobType):
     """A function that `App.job` has decorated. Calling it runs the function in this process."""
 
-    def __init__(self, app: _JobOwner, handler: Callable[..., _Return], name: str, settings: Mapping[str, Any]) -> None:
+    def __init__(self, app: _JobOwner, handler: Callable[..., Return], name: str, settings: Mapping[str, Any]) -> None:
         update_wrapper(self, handler)
         self.name = name
         self._app = app
         self._handler = handler
         self._settings = _parse_settings(name, settings)
-        self._parameters = _parameters_of(handler)
+        self._parameters = list(_signature_of(handler).parameters.values())
         if len(self._parameters) > 1 or any(one.kind > one.POSITIONAL_OR_KEYWORD for one in self._parameters):
             raise TypeError(f"the job {name} can take only one positional parameter: put its fields into a dataclass")
         self._default = self._parameters[0].default if self._parameters else None
 
-    def __call__(self, /, *data: _Data, **named: _Data) -> _Return:
+    def __call__(self, /, *data: Data, **named: Data) -> Return:
         return self._handler(*data, **named)
 
     def enqueue(
-        self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Options]
+        self, data: Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Options]
     ) -> EnqueuedJob:
         """Runs the job as soon as possible. A later call with the same key replaces a run that has not started."""
         _reject_after(options)
@@ -126,7 +115,7 @@ class Job(_JobType, Generic[_Data, _Return]):
         return self._submit(JobItem(data, key=key, **options))
 
     def schedule(
-        self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]
+        self, data: Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]
     ) -> EnqueuedJob:
         """Runs the job `at` a time, after a `delay`, after `debounce` without a call, or repeatedly by `cron`."""
         _reject_after(options)
@@ -135,7 +124,7 @@ class Job(_JobType, Generic[_Data, _Return]):
             raise TypeError("schedule() needs exactly one of the options at, delay, debounce and cron")
         return self._submit(item)
 
-    def enqueue_many(self, items: Iterable[_Data | JobItem[_Data]]) -> list[EnqueuedJob | Exception]:
+    def enqueue_many(self, items: Iterable[Data | JobItem[Data]]) -> list[EnqueuedJob | Exception]:
         """
         Enqueues any number of payloads, each optionally in a `JobItem`. Returns, in the same order, what `enqueue` or
         `schedule` would return or raise. Once a request has failed, the remaining jobs are not sent, and each gets an
@@ -156,7 +145,7 @@ class Job(_JobType, Generic[_Data, _Return]):
             return task is not None and task["finished_at"] is None and client.cancel(address)["state"] == "cancelled"
 
     async def aenqueue(
-        self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Options]
+        self, data: Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Options]
     ) -> EnqueuedJob:
         """
         Like `enqueue`, for asyncio. A call that is cancelled after it has started may still take effect. Calls that
@@ -165,11 +154,11 @@ class Job(_JobType, Generic[_Data, _Return]):
         return await self._write(key, options, lambda: self.enqueue(data, key=key, **options))
 
     async def aschedule(
-        self, data: _Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]
+        self, data: Data | None = _NO_PAYLOAD, *, key: _Id | None = None, **options: Unpack[_Timing]
     ) -> EnqueuedJob:
         return await self._write(key, options, lambda: self.schedule(data, key=key, **options))
 
-    async def aenqueue_many(self, items: Iterable[_Data | JobItem[_Data]]) -> list[EnqueuedJob | Exception]:
+    async def aenqueue_many(self, items: Iterable[Data | JobItem[Data]]) -> list[EnqueuedJob | Exception]:
         """Reads the items in another thread, and stops reading them when the call is cancelled."""
         has_ended = False
 
@@ -202,7 +191,7 @@ class Job(_JobType, Generic[_Data, _Return]):
         _held = order_key and self._app._key_order.state(self.name, order_key)
         return await _write_in_thread(self._app.client, call)
 
-    def _enqueue_many(self, items: Iterable[_Data | JobItem[_Data]], is_known: bool) -> list[EnqueuedJob | Exception]:
+    def _enqueue_many(self, items: Iterable[Data | JobItem[Data]], is_known: bool) -> list[EnqueuedJob | Exception]:
         """The items of a sequence are known when the call begins, so they can be merged across batches."""
         outcomes: list[EnqueuedJob | Exception] = []
         failure: XcronError | None = None
@@ -219,7 +208,7 @@ class Job(_JobType, Generic[_Data, _Return]):
                     )
         return outcomes
 
-    def _submit(self, item: JobItem[_Data]) -> EnqueuedJob:
+    def _submit(self, item: JobItem[Data]) -> EnqueuedJob:
         entry = self._encode(item, _call_start())
         with _timed_from(entry.called_at):
             failure = self._send([entry])
@@ -238,7 +227,7 @@ class Job(_JobType, Generic[_Data, _Return]):
             return error
 
     def _split(
-        self, items: Iterable[_Data | JobItem[_Data]], called_at: float | None
+        self, items: Iterable[Data | JobItem[Data]], called_at: float | None
     ) -> Iterator[list[_Entry | Exception]]:
         """Yields batches that fit into a request. An item that cannot be encoded is replaced by its error."""
         batch: list[_Entry | Exception] = []
@@ -256,7 +245,7 @@ class Job(_JobType, Generic[_Data, _Return]):
             batch_bytes += len(entry.content)
         yield batch
 
-    def _encode(self, item: JobItem[_Data], called_at: float | None) -> _Entry:
+    def _encode(self, item: JobItem[Data], called_at: float | None) -> _Entry:
         """Validates the options and the payload of a call, and converts them to an item of `POST /v1/jobs`."""
         _reject_after(item._options)
         _check_option(self.name, "retry", item._options.get("retry"))
@@ -298,7 +287,7 @@ class Job(_JobType, Generic[_Data, _Return]):
             hint = typing.get_type_hints(parameter, names)["data"]
         except NameError as error:
             raise NameError(f"the payload type of the job {self.name} must exist at run time: {error}") from None
-        return Optional[hint] if self._default is None and hint is not Any else hint
+        return hint | None if self._default is None and hint is not Any else hint
 
     @cached_property
     def _is_stub(self) -> bool:

@@ -1,7 +1,5 @@
 """The option `after`, which lets the schedule of a job wait for other jobs or tasks (docs/dependencies.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 from typing import Any

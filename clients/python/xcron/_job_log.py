@@ -1,11 +1,9 @@
 """The log that a node stores with an attempt."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections import deque
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from ._error_reporting import _log
 from ._run import _current_run
@@ -38,7 +36,7 @@ class _JobLog:
         self._size = 0
 
     def append(self, text: str) -> None:
-        time = datetime.now(timezone.utc).isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        time = datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         for whole in re.split(r"\r?\n", text.removesuffix("\n").removesuffix("\r")):
             # The mark lets the node redact a secret that the cut has split.
             shown = whole if len(whole) <= _LINE_CHARS_MAX else f"{whole[:_LINE_CHARS_MAX]}[truncated]"

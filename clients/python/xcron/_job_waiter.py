@@ -1,7 +1,5 @@
 """Waits for any number of jobs over a few connections. It has no thread while no job is awaited."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

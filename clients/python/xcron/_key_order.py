@@ -1,7 +1,5 @@
 """The order of the calls with one key, and the receipt that they can share."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,13 +1,12 @@
 """The payload of a job that `on_failure` or `on_success` names. docs/alerts.md explains each field."""
 
-# The worker validates payloads against these annotations, so Python 3.9 must be able to evaluate them.
-from typing import Optional, TypedDict
+from typing import Required, TypedDict
 
 
 class _Task(TypedDict):
     id: str
-    key: Optional[str]
-    name: Optional[str]
+    key: str | None
+    name: str | None
     tags: list[str]
 
 
@@ -21,7 +20,7 @@ class _Execution(TypedDict):
 
 class _Response(TypedDict):
     status: int
-    excerpt: Optional[str]
+    excerpt: str | None
 
 
 class _Error(TypedDict):
@@ -34,18 +33,15 @@ class _Upstream(TypedDict):
     cause: str  # "failed", "missed" or "paused".
 
 
-class _Details(TypedDict, total=False):
+class Notification(TypedDict, total=False):
+    """The notification of a run has every field but `upstream`. Others, such as a test, have no task or execution."""
+
+    type: Required[str]
     task: _Task
     execution: _Execution
-    reason: Optional[str]
-    error: Optional[_Error]
-    response: Optional[_Response]
+    reason: str | None
+    error: _Error | None
+    response: _Response | None
     text: str
     occurred_at: str
     upstream: _Upstream  # The upstream task that has blocked the run for an hour.
-
-
-class Notification(_Details):
-    """The notification of a run has every field but `upstream`. Others, such as a test, have no task or execution."""
-
-    type: str

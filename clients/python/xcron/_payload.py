@@ -1,11 +1,8 @@
 """Converts job payloads and results to JSON, and validates payloads against type annotations."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import math
-import types
 import typing
 import uuid
 from collections import deque
@@ -13,13 +10,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import MISSING, fields, is_dataclass
 from datetime import date, datetime
-from enum import Enum, EnumMeta
+from enum import Enum, EnumType
 from functools import lru_cache
 from typing import Any, Literal, Union, cast
 
-from ._encoding import _parse_time
-
-_UNIONS = (Union, getattr(types, "UnionType", Union))
 _field_hints: Callable[[Any], dict[Any, Any]] = lru_cache(maxsize=1024)(typing.get_type_hints)
 
 
@@ -48,7 +42,7 @@ def _encode_payload(value: Any, path: str = "data", *, omits_unset: bool = False
             names = json.loads(json.dumps(dict.fromkeys(members), allow_nan=False))
             if len(names) < len(members):
                 raise ValueError("has keys that are equal as strings")
-            members = dict(zip(names, members.values()))
+            members = dict(zip(names, members.values(), strict=True))
     return {name: _encode_payload(one, f"{path}/{name}", omits_unset=omits_unset) for name, one in members.items()}
 
 
@@ -124,7 +118,7 @@ def _parse_payload(hint: Any, value: Any, path: str = "data") -> Any:
         return members[0]
     if kind in (Any, object) or (kind is Literal and value in args):
         return value
-    if kind in _UNIONS:
+    if kind is Union:
         for option in sorted(args, key=lambda one: _rank(one, value)):
             with suppress(TypeError, ValueError):
                 return _parse_payload(option, value, path)
@@ -148,8 +142,8 @@ def _parse_payload(hint: Any, value: Any, path: str = "data") -> Any:
         return {name: _parse_payload(hints.get(name, Any), one, f"{path}/{name}") for name, one in value.items()}
     elif isinstance(value, str) and kind in (datetime, date, uuid.UUID):
         with _naming(path):
-            return (_parse_time if kind is datetime else date.fromisoformat if kind is date else hint)(value)
-    elif isinstance(kind, EnumMeta):
+            return hint(value) if kind is uuid.UUID else kind.fromisoformat(value)
+    elif isinstance(kind, EnumType):
         with _naming(path):
             return hint(value)
     elif type(value) is hint or (hint is float and type(value) is int):

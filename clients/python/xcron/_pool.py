@@ -1,7 +1,5 @@
 """The idle connections of the process. All clients share them, so a client holds no socket and can be pickled."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import time

@@ -1,7 +1,5 @@
 """Converts what a handler returns to the outcome of its attempt."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import is_dataclass
 from typing import Any

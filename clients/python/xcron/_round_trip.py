@@ -1,7 +1,5 @@
 """Checks that a handler would receive the payload that was sent."""
 
-from __future__ import annotations
-
 import json
 import typing
 from collections.abc import Iterator, Mapping
@@ -9,9 +7,9 @@ from contextlib import suppress
 from dataclasses import is_dataclass
 from datetime import datetime
 from enum import Enum
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, Union
 
-from ._payload import _UNIONS, _encode_payload, _field_hints, _is_model, _members, _naming, _parse_payload
+from ._payload import _encode_payload, _field_hints, _is_model, _members, _naming, _parse_payload
 
 _JSON_TYPES = (type(None), bool, int, float, str, list, dict)
 
@@ -76,9 +74,9 @@ def _compare(
         require(len(before) == len(after))
         if before.keys() != after.keys():  # JSON has converted the keys to strings, and kept their order.
             key_hints = [hint for option in options for hint in typing.get_args(option)[:1]]
-            for key, new_key in zip(before, after):
+            for key, new_key in zip(before, after, strict=True):
                 _compare(key_hints, key, new_key, f"{path}/{key}", owner)
-            after = dict(zip(before, after.values()))
+            after = dict(zip(before, after.values(), strict=True))
     for name, one in before.items():
         if name in after:
             _compare(_member_hints(options, received, name), one, after[name], f"{path}/{name}", owner, checks_unset)
@@ -100,7 +98,7 @@ def _class_of(value: object) -> Any:
 
 def _is_equal(sent: Any, received: Any) -> bool:
     kind: Any = type(sent)
-    if kind is type(received) and kind.__eq__ is object.__eq__ and not isinstance(sent, Enum):
+    if kind.__eq__ is object.__eq__ and kind is type(received) and not isinstance(sent, Enum):
         return True  # A class that a model serializes itself may not define equality.
     return (sent == received) is not False or (_comparable(sent) == _comparable(received)) is not False
 
@@ -114,7 +112,7 @@ def _comparable(value: object) -> object:
 
 def _options_of(hint: Any) -> Iterator[Any]:
     origin, args = typing.get_origin(hint), typing.get_args(hint)
-    if origin in _UNIONS or origin is Annotated:
+    if origin is Union or origin is Annotated:
         for option in args[:1] if origin is Annotated else args:
             yield from _options_of(option)
     elif origin is Literal:

@@ -1,7 +1,5 @@
 """Turns SIGTERM into a request for a graceful shutdown."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

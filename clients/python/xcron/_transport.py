@@ -1,7 +1,5 @@
 """Node addresses, request headers and single HTTP requests."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -146,7 +144,7 @@ def _parse_error(status: int, text: bytes, node: str) -> XcronError:
     try:
         problem = json.loads(text)
         return XcronError(problem["detail"], {**problem, "status": status})
-    except (ValueError, TypeError, KeyError):
+    except ValueError, TypeError, KeyError:
         if status in (502, 503, 504):
             cause = "no node responded in time" if status == 504 else "no node is reachable"
             return XcronError(f"{node} responded with {status}: {cause} behind this proxy", {"status": status})

@@ -1,7 +1,5 @@
 """Verifies the signature of an HTTP callback."""
 
-from __future__ import annotations
-
 import base64
 import hmac
 import time

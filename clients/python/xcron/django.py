@@ -1,7 +1,5 @@
 """A backend for the Tasks framework of Django 6 and its backport. docs/python-sdk.md shows how to use it."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import secrets
@@ -342,7 +340,7 @@ def _importable_path(kind: type) -> str:
 
 
 def _fail(result: TaskResult, error: BaseException) -> TaskResult:
-    text = "".join(traceback.format_exception(type(error), error, error.__traceback__))
+    text = "".join(traceback.format_exception(error))
     result.errors.append(TaskError(exception_class_path=_importable_path(type(error)), traceback=text))
     return _update(result, status=TaskResultStatus.FAILED, finished_at=timezone.now())
 

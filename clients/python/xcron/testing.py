@@ -1,14 +1,12 @@
 """Records and runs jobs in tests, without a node. docs/python-sdk.md shows how to use it."""
 
-from __future__ import annotations
-
 import json
 import re
 import threading
 from collections import Counter
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import count
 from typing import Any, Literal, cast
 from unittest.mock import patch
@@ -16,7 +14,6 @@ from urllib.parse import parse_qsl, unquote
 
 from . import Client, EnqueuedJob, Job, JobCounts, Run, XcronError
 from ._batch import _Entry
-from ._encoding import _parse_time
 from ._error_reporting import _error_result
 from ._job_type import _NO_JOBS
 from ._payload import _parse_payload
@@ -42,7 +39,7 @@ class RecordedJob:
     result: Any = None  # As parsed JSON.
     progress: list[tuple[float, str | None]] = field(default_factory=list)  # Each percentage and message.
     _attempts: list[dict[str, Any]] = field(default_factory=list, repr=False)
-    _created_at: datetime = field(default_factory=lambda: datetime.now(timezone.utc), repr=False)
+    _created_at: datetime = field(default_factory=lambda: datetime.now(UTC), repr=False)
     _version: int = field(default=1, repr=False)
     _result_error: dict[str, str] = field(default_factory=dict, repr=False)
 
@@ -53,8 +50,8 @@ class RecordedJob:
 
     def run(self) -> Any:
         """Runs one attempt, even if the job is not due or has run. Returns the result, or raises the error."""
-        at = _parse_time(self.request["at"]) if "at" in self.request else self._created_at
-        attempt = {"started_at": datetime.now(timezone.utc), "node_id": "fake", "ended_at": None, "result": "open"}
+        at = datetime.fromisoformat(self.request["at"]) if "at" in self.request else self._created_at
+        attempt = {"started_at": datetime.now(UTC), "node_id": "fake", "ended_at": None, "result": "open"}
         self._attempts.append(attempt)
         self.state = "running"
         body = json.dumps(self._body()).encode()
@@ -70,7 +67,7 @@ class RecordedJob:
             attempt |= {"excerpt": report["text"], **{f"error_{name}": one for name, one in report["error"].items()}}
             raise
         finally:
-            attempt |= {"result": self.state, "ended_at": datetime.now(timezone.utc)}
+            attempt |= {"result": self.state, "ended_at": datetime.now(UTC)}
         return self.result
 
     def _body(self) -> dict[str, Any]:
@@ -78,7 +75,7 @@ class RecordedJob:
 
     def _is_due(self) -> bool:
         is_delayed = "cron" in self.request or re.search("[1-9]", self.request.get("delay", ""))
-        is_later = "at" in self.request and _parse_time(self.request["at"]) > datetime.now(timezone.utc)
+        is_later = "at" in self.request and datetime.fromisoformat(self.request["at"]) > datetime.now(UTC)
         return not (is_delayed or is_later)
 
     def _address(self, field: str) -> str | None:
@@ -87,7 +84,7 @@ class RecordedJob:
     def _view(self) -> dict[str, Any]:
         first, last = (self._attempts[0], self._attempts[-1]) if self._attempts else ({}, {})
         percent, message = self.progress[-1] if self.progress else (None, None)
-        view: dict[str, Any] = dict(zip(("namespace", "app", "job"), self._job._type))
+        view: dict[str, Any] = dict(zip(("namespace", "app", "job"), self._job._type, strict=True))
         view |= {"id": self.id, "key": self.request.get("key"), "run": 1, "attempt": len(self._attempts)}
         view |= {"result_run": 1, "state": self.state, "progress": percent, "message": message, "error": None}
         view |= {"created_at": self._created_at, "started_at": first.get("started_at")}
@@ -101,7 +98,7 @@ class RecordedJob:
 
     def _resource(self) -> dict[str, Any]:
         """Returns the fields of its task and of its run that the SDK reads."""
-        app, ended_at = self._job._app, None if self.state in ("pending", "running") else datetime.now(timezone.utc)
+        app, ended_at = self._job._app, None if self.state in ("pending", "running") else datetime.now(UTC)
         task: dict[str, Any] = {"id": self.id, "name": f"{app.name}:{self.name}", "namespace": app.client._namespace}
         task |= {"callback": {"url": f"xcron://{app.name}/{self.name}", "body": self._body()}, "finished_at": ended_at}
         run = {"state": self.state, "ended_at": ended_at, "result": self.result, "attempts": self._attempts}

@@ -11,7 +11,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 directory, style, url, name, version_text, namespace = sys.argv[1:]
 sys.path.insert(0, directory)
@@ -131,7 +131,7 @@ if version == 1:
 if version == 2:
     jobs["added"] = app.job(name="added")(lambda: version)
 if version == 3:
-    app.job(name="ended", schedule="0 0 29 2 *", ends_at=datetime.now(timezone.utc) - timedelta(hours=1))(echo)
+    app.job(name="ended", schedule="0 0 29 2 *", ends_at=datetime.now(UTC) - timedelta(hours=1))(echo)
 
 
 def to_options(call):

@@ -4,7 +4,7 @@ import time
 from contextlib import suppress
 from importlib import import_module
 from threading import Thread
-from typing import Any, Optional
+from typing import Any
 
 from django import VERSION
 from django.core.management import BaseCommand, CommandError
@@ -58,7 +58,7 @@ class Command(BaseCommand):
         self.stdout.flush()
 
 
-def _stop_all(workers: list[Receiver], timeout: Optional[float]) -> None:
+def _stop_all(workers: list[Receiver], timeout: float | None) -> None:
     """All queues stop at once, so that none takes new jobs while another one waits."""
     stops = [Thread(target=worker.stop, args=[timeout], kwargs={"exiting": True}, daemon=True) for worker in workers]
     for stop in stops:
