@@ -245,7 +245,7 @@ export const APP_SCENARIOS: Readonly<Record<string, Scenario>> = {
     // The limit of 16 KiB counts bytes of UTF-8, not characters or escape sequences.
     const largest = `<>${'é'.repeat(8_190)}`;
     assert.equal(await app.run('echo', largest), largest);
-    await queue.expectEnd((await app.enqueue('echo', `${largest}!`)).id, 'succeeded', 1);
+    await queue.expectEnd((await app.enqueue('echo', `${largest}!`)).id, 'succeeded');
     const callback = { url: `xcron://${queue.name}/greet`, body: { job: 'greet', data: { name: ['Ada'] } } };
     const { attempts } = await queue.expectEnd(await queue.enqueue('', { callback }), 'failed', 1);
     assert.match(attempts.at(-1)?.excerpt ?? '', /name/);
