@@ -108,6 +108,7 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
   for (const { name, verdict, message } of results) {
     terminal.out(`${verdict.padEnd(7)}  ${name.padEnd(14)}  ${escapeControlCharacters(message)}`);
   }
+  // biome-ignore lint/complexity/useMathMinMax: `Math.max` would widen the type.
   return results.reduce<ExitCode>((worst, { exit }) => (exit > worst ? exit : worst), EXIT_CODES.done);
 }
 

@@ -87,6 +87,7 @@ export function findLastCalendarDate(stored: string): string {
   const [daysOff, workdays] = splitParts(stored);
   const lastOff = daysOff.slice(-10);
   const lastWorkday = workdays.slice(-10);
+  // biome-ignore lint/complexity/useMathMinMax: these are strings.
   return lastOff > lastWorkday ? lastOff : lastWorkday;
 }
 

@@ -47,6 +47,7 @@ function chooseStep(stepMin: number, unit: ChartUnit): number {
 
 /** Returns evenly spaced round ticks from zero to at least `max`. */
 export function computeValueTicks(max: number, unit: ChartUnit): readonly number[] {
+  // biome-ignore lint/complexity/useMathMinMax: `max` can be NaN.
   const top = max >= 1 ? max : 1;
   const step = chooseStep(top / VALUE_INTERVALS_MAX, unit);
   return Array.from({ length: Math.ceil(top / step) + 1 }, (_, index) => index * step);
