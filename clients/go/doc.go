@@ -1,3 +1,3 @@
-// Package xcron is a client for xcron, with typed jobs (see App) and workers. It needs Go 1.19 or newer, and no other module.
+// Package xcron is a client for xcron, with typed jobs (see App) and workers. It needs Go 1.27 or newer, and no other module.
 // docs/go-sdk.md shows how to use it.
 package xcron

@@ -18,19 +18,11 @@ func (c *handlerContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
+// Err also detects context.Cause, which calls it first.
 func (c *handlerContext) Err() error {
 	err := c.Context.Err()
 	if err != nil {
 		c.isObserved.Store(true)
 	}
 	return err
-}
-
-// Value detects context.Cause, which asks for the inner context, and in Go 1.20 calls no other method.
-func (c *handlerContext) Value(key any) any {
-	value := c.Context.Value(key)
-	if value == any(c.Context) && c.Context.Err() != nil {
-		c.isObserved.Store(true)
-	}
-	return value
 }

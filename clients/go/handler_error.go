@@ -68,7 +68,7 @@ func (e *PanicError) Error() string {
 
 // catchPanic calls code of the application, and returns its error or a *PanicError.
 func catchPanic(call func() error) (err error) {
-	hasReturned := false // Before Go 1.21, recover cannot distinguish panic(nil) from a return.
+	hasReturned := false // With GODEBUG=panicnil=1, recover cannot distinguish panic(nil) from a return.
 	defer func() {
 		if !hasReturned {
 			err = &PanicError{recover(), debug.Stack()}

@@ -78,7 +78,7 @@ async function launchProgram(
   if (language === 'go') {
     const filter = (file: string) => !/(?:go\.mod|_test\.go)$/.test(file);
     cpSync(join(ROOT, 'clients/go'), join(directory, 'xcron'), { recursive: true, filter });
-    writeFileSync(join(directory, 'go.mod'), 'module worker\n\ngo 1.19\n');
+    writeFileSync(join(directory, 'go.mod'), 'module worker\n\ngo 1.27\n');
     const built = captureChildOutput(spawn('go', ['build', '.'], { cwd: directory }));
     assert.equal(await built.ended, 0, built.output());
   }

@@ -1,7 +1,0 @@
-//go:build go1.20
-
-package xcron
-
-import "context"
-
-var withCancelCause = context.WithCancelCause
