@@ -43,7 +43,6 @@ func TestRecordedJobsRunInlineThroughTheMiddleware(t *testing.T) {
 	var events []string
 	app := NewApp(&Client{URL: "no node"}, "recorded")
 	for _, name := range []string{"outer", "inner"} {
-		name := name
 		app.Use(func(ctx context.Context, run Run, next func(context.Context) error) error {
 			err := next(context.WithValue(ctx, tenant{}, name))
 			events = append(events, fmt.Sprint(name, " ", run.JobName, " ", err))

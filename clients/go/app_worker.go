@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"sort"
+	"slices"
 	"strings"
 	"time"
 )
@@ -63,8 +63,8 @@ func (a *App) declareSettings() map[string]JobOptions {
 			others = append(others, name)
 		}
 	}
-	sort.Strings(first)
-	sort.Strings(others)
+	slices.Sort(first)
+	slices.Sort(others)
 	names, declared := append(first, others...), map[string]JobOptions{}
 	for _, name := range names[:declaringJobsMax] {
 		declared[name] = a.settings[name]
@@ -103,7 +103,7 @@ func (a *App) registerOrReport(ctx context.Context, worker Worker) (pending []Ne
 
 // registerLater retries the schedules, in their order, until the quota has room.
 func (a *App) registerLater(ctx context.Context, pending []NewTask, worker Worker) {
-	for delay := time.Second; len(pending) > 0 && ctx.Err() == nil; delay = shortest(2*delay, time.Minute) {
+	for delay := time.Second; len(pending) > 0 && ctx.Err() == nil; delay = min(2*delay, time.Minute) {
 		sleep(ctx, delay)
 		var remaining []NewTask
 		for at, task := range pending {

@@ -14,23 +14,4 @@ func sleep(ctx context.Context, backoff time.Duration) {
 	}
 }
 
-func nextBackoff(backoff time.Duration) time.Duration {
-	if backoff > time.Second {
-		return 2 * time.Second
-	}
-	return 2 * backoff
-}
-
-func shortest(a, b time.Duration) time.Duration {
-	if a < b {
-		return a
-	}
-	return b
-}
-
-func longest(a, b time.Duration) time.Duration {
-	if a > b {
-		return a
-	}
-	return b
-}
+func nextBackoff(backoff time.Duration) time.Duration { return min(2*backoff, 2*time.Second) }

@@ -1,6 +1,7 @@
 package xcron
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -32,7 +33,7 @@ type EnqueueOptions struct {
 // omitempty, an empty slice or map arrives as nil. A value in an any arrives in its JSON form, but an integer that a
 // float64 would round is refused.
 func (j *JobType[T, R]) Enqueue(ctx context.Context, data T, options *EnqueueOptions) (*EnqueuedJob[R], error) {
-	ctx, cancel := context.WithTimeout(ctx, orDefault(j.app.client.Timeout, callTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(j.app.client.Timeout, callTimeout))
 	defer cancel()
 	result := j.EnqueueMany(ctx, []EnqueueItem[T]{{data, orZero(options)}})[0]
 	return result.Job, result.Err
@@ -54,18 +55,16 @@ func (j *JobType[T, R]) encodeItem(data T, options EnqueueOptions) (content []by
 		Options   JobOptions `json:"options"`
 		RequestID string     `json:"request_id"`
 	}{EnqueueOptions: options, App: j.app.name, Delay: formatDelay(options.Delay), MaxWait: formatDelay(options.MaxWait), Options: j.options}
-	item.Options.Priority = orDefault(options.Priority, j.options.Priority)
-	item.Options.GroupConcurrency = orDefault(options.GroupConcurrency, j.options.GroupConcurrency)
-	item.Options.Retry = orDefault(options.Retry, j.options.Retry)
+	item.Options.Priority = cmp.Or(options.Priority, j.options.Priority)
+	item.Options.GroupConcurrency = cmp.Or(options.GroupConcurrency, j.options.GroupConcurrency)
+	item.Options.Retry = cmp.Or(options.Retry, j.options.Retry)
 	if !options.At.IsZero() {
 		item.At = At(options.At)
 	}
 	if item.envelope, err = j.encode(data); err != nil {
 		return nil, err
 	}
-	if item.RequestID, err = randomID(); err != nil {
-		return nil, err
-	}
+	item.RequestID = randomID()
 	if content, err = encodeJSON(item); len(content) > jobBytesMax {
 		detail := fmt.Sprintf("the job %s exceeds %d bytes", j.name, jobBytesMax)
 		return nil, &Error{Code: "body_too_large", Status: 413, Detail: detail, notSent: true}
@@ -77,7 +76,7 @@ func formatDelay(delay time.Duration) string {
 	if delay == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%dms", longest(delay, 0).Milliseconds())
+	return fmt.Sprintf("%dms", max(delay, 0).Milliseconds())
 }
 
 // Cancel cancels the job with this key. It returns false if there is none, or if it has finished.
@@ -85,7 +84,7 @@ func (j *JobType[T, R]) Cancel(ctx context.Context, key string) (isCancelled boo
 	if j.app.listRecorded() != nil {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, orDefault(j.app.client.Timeout, callTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(j.app.client.Timeout, callTimeout))
 	defer cancel()
 	err = j.inOrder(ctx, []string{key}, nil, func() error {
 		task, err := j.app.client.Get(ctx, "key:"+j.taskName()+":"+key)

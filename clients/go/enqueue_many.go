@@ -1,6 +1,7 @@
 package xcron
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -95,11 +96,10 @@ func (j *JobType[T, R]) sendBatch(ctx context.Context, batch []*batchEntry[R], c
 			return nil
 		}
 		if backoff == 0 {
-			deadline = time.Now().Add(orDefault(j.app.client.Timeout, callTimeout))
+			deadline = time.Now().Add(cmp.Or(j.app.client.Timeout, callTimeout))
 		}
 		temporary, err := j.sendRequest(ctx, sent, writes)
-		var apiErr *Error
-		isInvalid := errors.As(err, &apiErr) && (apiErr.Status == 400 || apiErr.Status == 413)
+		isInvalid := hasStatus(err, 400, 413)
 		if isInvalid && len(sent) > 1 { // One job can cause this, for example by its nesting depth.
 			countMax = len(sent) / 2
 			continue
@@ -120,7 +120,7 @@ func (j *JobType[T, R]) sendBatch(ctx context.Context, batch []*batchEntry[R], c
 			backoff = 0
 			continue
 		}
-		if backoff = nextBackoff(orDefault(backoff, 100*time.Millisecond)); time.Until(deadline) <= backoff {
+		if backoff = nextBackoff(cmp.Or(backoff, 100*time.Millisecond)); time.Until(deadline) <= backoff {
 			return temporary
 		}
 		if sleep(ctx, backoff); ctx.Err() != nil {
@@ -219,8 +219,8 @@ func (e *batchEntry[R]) failTemporarily(err error) {
 
 // notSent keeps the code of a rejection such as "unauthorized". A code such as "outcome_unknown" would be untrue.
 func notSent(cause error) error {
-	var apiErr *Error
-	if !errors.As(cause, &apiErr) {
+	apiErr, ok := errors.AsType[*Error](cause)
+	if !ok {
 		return cause
 	}
 	detail := "the job was not sent, because an earlier request failed: " + apiErr.Detail

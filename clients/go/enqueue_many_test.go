@@ -180,11 +180,10 @@ func TestConcurrentCallsReuseConnections(t *testing.T) {
 		}
 		return 200, `{"items": [{"id": "1"}]}`
 	})
-	for range [3]None{} {
+	for range 3 {
 		arrived.Add(callers)
-		ended.Add(callers)
-		for at := 0; at < callers; at++ {
-			go func(at int) { defer ended.Done(); job.Enqueue(ctx, at, nil) }(at)
+		for at := range callers {
+			ended.Go(func() { job.Enqueue(ctx, at, nil) })
 		}
 		ended.Wait()
 	}

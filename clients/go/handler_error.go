@@ -35,12 +35,12 @@ func RetryAfter(delay time.Duration, err error) error {
 func Snooze(delay time.Duration) error { return snooze(delay, fmt.Errorf("snoozed for %v", delay)) }
 
 func snooze(delay time.Duration, reason error) error {
-	result := jobResult{Status: http.StatusServiceUnavailable, Deferred: true, RetryAfterMs: longest(delay, time.Millisecond).Milliseconds()}
+	result := jobResult{Status: http.StatusServiceUnavailable, Deferred: true, RetryAfterMs: max(delay, time.Millisecond).Milliseconds()}
 	return &resultError{reason, result}
 }
 
 func retryAfterMs(delay time.Duration) int64 {
-	return longest(delay, time.Millisecond).Milliseconds()
+	return max(delay, time.Millisecond).Milliseconds()
 }
 
 // resultError is a handler error that determines the status of the attempt.

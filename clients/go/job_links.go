@@ -1,8 +1,10 @@
 package xcron
 
 import (
+	"cmp"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -12,10 +14,8 @@ const inheritedSchedule = "@after"
 
 // checkAfter checks what a schedule can show without the other jobs of its app.
 func checkAfter(job string, task NewTask) error {
-	for _, name := range task.After {
-		if name == job {
-			return fmt.Errorf("the job %s cannot run after itself", job)
-		}
+	if slices.Contains(task.After, job) {
+		return fmt.Errorf("the job %s cannot run after itself", job)
 	}
 	// A node would ignore these fields.
 	if task.Schedule == inheritedSchedule && (task.Timezone != "" || task.DST != "") {
@@ -26,11 +26,7 @@ func checkAfter(job string, task NewTask) error {
 
 // orderedSchedules returns the tasks of the schedules, upstream tasks first, with task keys in After.
 func (a *App) orderedSchedules() ([]NewTask, error) {
-	var tasks []NewTask
-	for _, task := range a.schedules {
-		tasks = append(tasks, task)
-	}
-	sort.Slice(tasks, func(i, j int) bool { return tasks[i].Key < tasks[j].Key })
+	tasks := slices.SortedFunc(maps.Values(a.schedules), func(a, b NewTask) int { return cmp.Compare(a.Key, b.Key) })
 	for at, task := range tasks {
 		var keys []string
 		for _, name := range task.After {
@@ -72,10 +68,8 @@ func sortUpstreamFirst(tasks []NewTask) (sorted []NewTask, err error) {
 		if !isUnsorted {
 			return nil
 		}
-		for at, earlier := range path {
-			if earlier == key {
-				return fmt.Errorf("the jobs form a cycle: %s", strings.Join(append(path[at:], key), " runs after "))
-			}
+		if at := slices.Index(path, key); at >= 0 {
+			return fmt.Errorf("the jobs form a cycle: %s", strings.Join(append(path[at:], key), " runs after "))
 		}
 		for _, upstream := range task.After {
 			if err := visit(upstream, append(path, key)); err != nil {

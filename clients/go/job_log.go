@@ -24,7 +24,7 @@ func (run Run) Log(text string) {
 		return
 	}
 	run.log.update(func() {
-		for _, line := range strings.Split(strings.TrimSuffix(text, "\n"), "\n") {
+		for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
 			run.log.addLine(line)
 		}
 	})

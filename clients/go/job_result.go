@@ -1,6 +1,7 @@
 package xcron
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -48,7 +49,7 @@ func responseError(response *http.Response) error {
 	if status < 500 && status != 408 && status != 425 && status != 429 {
 		return NonRetryable(err)
 	} else if seconds, invalid := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 32); invalid == nil {
-		return RetryAfter(shortest(time.Duration(seconds)*time.Second, 24*time.Hour), err)
+		return RetryAfter(min(time.Duration(seconds)*time.Second, 24*time.Hour), err)
 	}
 	return err
 }
@@ -62,14 +63,13 @@ type errorReport struct {
 func errorResult(err error) (jobResult, error) {
 	result := jobResult{Status: http.StatusInternalServerError}
 	panicked := catchPanic(func() error {
-		var explicit *resultError
-		if errors.As(err, &explicit) {
+		if explicit, ok := errors.AsType[*resultError](err); ok {
 			result = explicit.result
 		}
 		if errors.Is(err, ErrGiveUp) && result.Status != http.StatusUnprocessableEntity {
 			result = jobResult{Status: http.StatusUnprocessableEntity}
 		}
-		result.Text, result.Error = truncate(err.Error(), textMax), orDefault(result.Error, describeError(err))
+		result.Text, result.Error = truncate(err.Error(), textMax), cmp.Or(result.Error, describeError(err))
 		return nil
 	})
 	if panicked != nil {
@@ -83,8 +83,7 @@ var genericErrorType = regexp.MustCompile(`^\*(errors|fmt)\.|\.resultError$`)
 
 // describeError returns the first specific type among err and its causes. They also serve as the stack, unless err is a panic.
 func describeError(err error) *errorReport {
-	var panicked *PanicError
-	if errors.As(err, &panicked) {
+	if panicked, ok := errors.AsType[*PanicError](err); ok {
 		return &errorReport{"panic", truncate(string(panicked.Stack), stackMax)}
 	}
 	var errorType string
@@ -95,7 +94,7 @@ func describeError(err error) *errorReport {
 		}
 		causes = append(causes, truncate(fmt.Sprintf("%T: %+v", err, err), textMax))
 	}
-	return &errorReport{orDefault(errorType, "error"), truncate(strings.Join(causes, "\nCaused by: "), stackMax)}
+	return &errorReport{cmp.Or(errorType, "error"), truncate(strings.Join(causes, "\nCaused by: "), stackMax)}
 }
 
 // truncate marks the cut, so that the node also redacts a secret that was cut there.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -127,11 +128,9 @@ func (w *jobWaiter) startPolls() {
 }
 
 func (w *jobWaiter) poll(ctx context.Context, jobs []*awaitedJob, isLong bool) {
-	wait := time.Duration(len(jobs)) * resultWaitPerJob
-	if !isLong {
-		wait = shortResultWait
-	} else if wait < resultWaitMin {
-		wait = resultWaitMin
+	wait := shortResultWait
+	if isLong {
+		wait = max(time.Duration(len(jobs))*resultWaitPerJob, resultWaitMin)
 	}
 	var resp struct {
 		Items        []*endedJob
@@ -155,11 +154,6 @@ func (w *jobWaiter) poll(ctx context.Context, jobs []*awaitedJob, isLong bool) {
 var retryableStatuses = []int{0, 429, 502, 503, 504}
 
 func hasStatus(err error, statuses ...int) bool {
-	var apiErr *Error
-	for _, status := range statuses {
-		if errors.As(err, &apiErr) && apiErr.Status == status {
-			return true
-		}
-	}
-	return false
+	apiErr, ok := errors.AsType[*Error](err)
+	return ok && slices.Contains(statuses, apiErr.Status)
 }

@@ -45,14 +45,12 @@ func TestManyResultsShareAFewPollsAndRetry(t *testing.T) {
 	defer server.Close()
 	client := &Client{URL: server.URL, TryTimeout: time.Minute}
 	var calls sync.WaitGroup
-	for id := 0; id < count; id++ {
-		calls.Add(1)
-		go func(id int) {
-			defer calls.Done()
+	for id := range count {
+		calls.Go(func() {
 			if result, err := (&EnqueuedJob[int]{ID: fmt.Sprint(id), client: client}).Result(ctx); result != id || err != nil {
 				t.Error(id, result, err)
 			}
-		}(id)
+		})
 	}
 	calls.Wait()
 }

@@ -1,6 +1,7 @@
 package xcron
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -64,7 +65,7 @@ func (j *JobType[T, R]) inOrder(ctx context.Context, keys []string, writes lastW
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, orDefault(app.client.Timeout, callTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(app.client.Timeout, callTimeout))
 	defer cancel()
 	for key, earlier := range previous {
 		if earlier == nil {

@@ -40,7 +40,7 @@ func (c payloadCheck) findChange(sent, received reflect.Value) string {
 		if !c.isRemote {
 			return findInexactInteger(sent)
 		}
-	case sent.Type() == reflect.TypeOf(time.Time{}) && !sent.Interface().(time.Time).Equal(received.Interface().(time.Time)):
+	case sent.Type() == reflect.TypeFor[time.Time]() && !sent.Interface().(time.Time).Equal(received.Interface().(time.Time)):
 		return changed
 	case kind == reflect.Struct:
 		return c.findChangedField(sent, received)

@@ -127,8 +127,8 @@ func generateType(random *rand.Rand, depth int) reflect.Type {
 	inner := generateType(random, random.Intn(depth))
 	tags := []reflect.StructTag{``, ``, `json:"a"`, `json:"A"`, `json:",string"`}
 	return []reflect.Type{
-		reflect.PointerTo(inner), reflect.SliceOf(inner), reflect.ArrayOf(2, inner), reflect.MapOf(reflect.TypeOf(""), inner),
-		reflect.MapOf(reflect.TypeOf(0), inner), reflect.StructOf([]reflect.StructField{
+		reflect.PointerTo(inner), reflect.SliceOf(inner), reflect.ArrayOf(2, inner), reflect.MapOf(reflect.TypeFor[string](), inner),
+		reflect.MapOf(reflect.TypeFor[int](), inner), reflect.StructOf([]reflect.StructField{
 			{Name: "A", Type: inner, Tag: tags[random.Intn(len(tags))]},
 			{Name: "B", Type: generateType(random, depth-1), Tag: tags[random.Intn(len(tags))]},
 		}),
@@ -168,7 +168,7 @@ func generateValue(random *rand.Rand, valueType reflect.Type) reflect.Value {
 
 func TestGeneratedPayloadIsRefusedExactlyIfItChanges(t *testing.T) {
 	random, counts := rand.New(rand.NewSource(1)), map[bool]int{}
-	for range [3000]None{} {
+	for range 3000 {
 		sent := generateValue(random, generateType(random, 4))
 		text, received := must(encodeJSON(sent.Interface())), reflect.New(sent.Type())
 		if json.Unmarshal(text, received.Interface()) != nil {

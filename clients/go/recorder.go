@@ -64,10 +64,10 @@ func (job *recordedJob) run(ctx context.Context) error {
 		result, _ := errorResult(job.err)
 		failure = &JobError{result.Error.Type, result.Text, result.Error.Stack}
 	}
-	finishedAt, complete := time.Now(), 100.0
+	finishedAt := time.Now()
 	job.update(func(view *rawView) {
 		if view.State, view.Error, view.FinishedAt = "failed", failure, &finishedAt; failure == nil {
-			view.State, view.Progress, view.Result = "succeeded", &complete, job.output.json
+			view.State, view.Progress, view.Result = "succeeded", new(100.0), job.output.json
 			view.ResultError = job.output.problem
 		}
 	})
@@ -75,8 +75,7 @@ func (job *recordedJob) run(ctx context.Context) error {
 }
 
 func (job *recordedJob) setProgress(percent int, message string) {
-	value := float64(percent)
-	job.update(func(view *rawView) { view.Progress, view.Message = &value, message })
+	job.update(func(view *rawView) { view.Progress, view.Message = new(float64(percent)), message })
 }
 
 func (job *recordedJob) update(change func(*rawView)) {

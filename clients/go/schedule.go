@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log"
+	"slices"
 	"strings"
 )
 
@@ -81,14 +82,13 @@ func (a *App) prune(ctx context.Context, results map[string]string) error {
 		return err
 	}
 	// Dependent tasks are cancelled first. Otherwise their waiting runs would fail, and alert.
-	for at := len(removed) - 1; at >= 0; at-- {
-		key := removed[at].Key
-		cancelled, err := a.client.Cancel(ctx, ids[key])
+	for _, task := range slices.Backward(removed) {
+		cancelled, err := a.client.Cancel(ctx, ids[task.Key])
 		if err != nil {
 			return err
 		}
 		logWarnings(cancelled.Key, cancelled.Warnings)
-		results[key] = "pruned"
+		results[task.Key] = "pruned"
 	}
 	return nil
 }

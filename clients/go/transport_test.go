@@ -35,10 +35,10 @@ func TestOneTimeoutDiscardsAllSilentConnections(t *testing.T) {
 		io.WriteString(response, "{}")
 	}), TryTimeout: time.Minute}
 	errs := make(chan error)
-	for index := 0; index < count; index++ {
+	for range count {
 		go func() { errs <- client.Call(ctx, "GET", "/tasks", nil, nil, true) }()
 	}
-	for index := 0; index < count; index++ {
+	for range count {
 		equal(t, <-errs, nil)
 	}
 	isSilent.Store(true)
@@ -51,6 +51,20 @@ func TestTransportKeepsDefaultSettingsAndAcceptsAWrapper(t *testing.T) {
 	base := &http.Transport{TLSClientConfig: &tls.Config{ServerName: "private"}}
 	equal(t, newTransport(base).TLSClientConfig.ServerName, "private")
 	equal(t, newTransport(struct{ http.RoundTripper }{base}).Proxy != nil, true)
+}
+
+func TestTransportUsesHTTP1EvenIfItsBaseEnablesHTTP2(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.EnableHTTP2 = true
+	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	server.StartTLS()
+	defer server.Close()
+	base := server.Client().Transport.(*http.Transport)
+	base.Protocols = new(http.Protocols)
+	base.Protocols.SetHTTP2(true)
+	response := must((&http.Client{Transport: newTransport(base)}).Get(server.URL))
+	defer response.Body.Close()
+	equal(t, response.Proto, "HTTP/1.1")
 }
 
 func TestGatewayErrorNamesTheProxy(t *testing.T) {

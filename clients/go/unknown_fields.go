@@ -62,8 +62,8 @@ func findUnknownFields(text []byte, structType reflect.Type) jsonObject {
 			fieldType = fieldType.Elem()
 		}
 		// The status of a task, such as its last run, is never sent back.
-		isStatus := structType == reflect.TypeOf(Task{}) && len(field.Index) == 1
-		if isStatus || fieldType.Kind() != reflect.Struct || fieldType == reflect.TypeOf(time.Time{}) {
+		isStatus := structType == reflect.TypeFor[Task]() && len(field.Index) == 1
+		if isStatus || fieldType.Kind() != reflect.Struct || fieldType == reflect.TypeFor[time.Time]() {
 			continue
 		}
 		for path, member := range findUnknownFields(value, fieldType) {

@@ -25,7 +25,7 @@ func Verify(header http.Header, body []byte, secrets ...string) (Run, error) {
 		mac := hmac.New(sha256.New, key)
 		fmt.Fprintf(mac, "%s.%s.%s", header.Get("webhook-id"), sentAt, body)
 		expected := "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
-		for _, given := range strings.Fields(header.Get("webhook-signature")) {
+		for given := range strings.FieldsSeq(header.Get("webhook-signature")) {
 			isSigned = isSigned || hmac.Equal([]byte(given), []byte(expected))
 		}
 	}

@@ -59,12 +59,8 @@ func (c *Client) work(ctx context.Context, worker Worker, jobTypes []string, set
 		worker.Concurrency = 1
 	}
 	host, _ := os.Hostname() // The host is only informational.
-	id, err := randomID()
-	if err != nil {
-		return err
-	}
 	d := &dispatcher{
-		Worker: worker, ctx: ctx, id: id, nodes: nodes, token: c.Token, path: root + "/receivers/" + url.PathEscape(worker.Name),
+		Worker: worker, ctx: ctx, id: randomID(), nodes: nodes, token: c.Token, path: root + "/receivers/" + url.PathEscape(worker.Name),
 		events: make(chan func()), done: make(chan struct{}), client: newWorkerClient(worker.Concurrency),
 		jobs: map[*job]bool{}, executing: map[string]*job{}, polls: map[*poll]bool{}, reportedErrors: map[string]bool{},
 		jobTypes: jobTypes, jobSettings: settings, execute: execute, identity: map[string]any{"host": host, "pid": os.Getpid(), "sdk": "xcron-go"},
