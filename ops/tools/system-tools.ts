@@ -34,14 +34,6 @@ export const CHROMIUM: SystemTool = {
   variable: 'XCRON_CHROMIUM',
 };
 
-/** Only the checks need Go. Without it, they skip their Go part and report that. */
-export const GO: SystemTool = {
-  command: 'go',
-  debianPackage: 'golang-go',
-  installHint: 'install it ("brew install go")',
-  neededFor: 'the client for Go',
-};
-
 /** The reverse proxy of several release checks. */
 export const NGINX: SystemTool = {
   command: 'nginx',

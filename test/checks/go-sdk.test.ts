@@ -11,7 +11,7 @@ import { extractCodeBlocks } from '../e2e/docs-commands.ts';
 import { captureChildOutput } from '../harness/node-process.ts';
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
-import { hasGo } from './go.ts';
+import { GO_MISSING, hasGo } from './go.ts';
 
 /** Vets and tests the Go SDK, and runs the application of its page as a module outside the checkout. */
 const SDK = join(ROOT, 'clients', 'go');
@@ -45,7 +45,7 @@ async function buildAndRunApplication(t: TestContext, buildEnv: Readonly<Record<
   assert.equal(await ended, 0, output());
 }
 
-describe('the Go SDK', { skip: !hasGo && 'go is not installed' }, () => {
+describe('the Go SDK', { skip: !hasGo && GO_MISSING }, () => {
   test('passes go vet', () => {
     assert.doesNotThrow(() => execFileSync('go', ['vet', '.'], { cwd: SDK }));
   });

@@ -1,4 +1,6 @@
-import { ensureSystemTools, GO, localMachine } from '../../ops/tools/system-tools.ts';
+import { findProgram } from '../../ops/tools/system-tools.ts';
 
-/** Whether Go is available. It is installed first if possible. */
-export const hasGo = await ensureSystemTools([GO], localMachine, 'some of the checks need');
+/** The checks do not install Go, because Debian's package is older than `clients/go/go.mod` allows. */
+export const hasGo = findProgram('go') !== null;
+
+export const GO_MISSING = 'go is not on PATH: install Go 1.27 or newer from https://go.dev/dl';

@@ -11,7 +11,7 @@ import { createTask, sendJson } from '../harness/client.ts';
 import { captureChildOutput, startNodeProcess } from '../harness/node-process.ts';
 import { until } from '../harness/wait.ts';
 import { ROOT } from '../support/project-files.ts';
-import { hasGo } from './go.ts';
+import { GO_MISSING, hasGo } from './go.ts';
 import { assertAcceptsOnlySigned, SECRET } from './signed-callbacks.ts';
 
 /** Runs the example targets and workers in the docs, and sends them real callbacks. */
@@ -151,7 +151,7 @@ describe('the connected worker examples', () => {
   for (const [receiver, skip] of [
     [TYPESCRIPT_WORKER, false],
     [PYTHON_WORKER, false],
-    [GO_WORKER, !hasGo && 'go is not installed'],
+    [GO_WORKER, !hasGo && GO_MISSING],
   ] as const) {
     test(`the ${receiver.language} worker receives each run once across worker replacements and a node restart`, {
       skip,
@@ -195,7 +195,7 @@ describe('the connected worker examples', () => {
   }
 
   test('the Go worker receives a run with the token of workers.md', {
-    skip: !hasGo && 'go is not installed',
+    skip: !hasGo && GO_MISSING,
   }, async (t) => {
     const { url, admin, createNamedToken, waitForSuccess } = await openGuideNode(t);
     const token = await createNamedToken('docs/workers.md', 'billing-worker');

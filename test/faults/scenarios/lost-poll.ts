@@ -22,8 +22,8 @@ const FINISH_MS_MAX = 3_000;
 export const lostPollScenario: Scenario = {
   name: 'lost-poll',
   goal: `the leader is killed while a poll's response is on the wire: every job runs once, within ${FINISH_MS_MAX} ms`,
-  run: async (context) =>
-    runCases(await findWorkerCommands(context), (command) =>
+  run: (context) =>
+    runCases(findWorkerCommands(context), (command) =>
       withCluster(context, STABLE_LEADER, (fixture) => losePoll(fixture, command)),
     ),
 };

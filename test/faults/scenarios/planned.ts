@@ -20,8 +20,8 @@ export const plannedScenario: Scenario = {
   name: 'planned',
   goal: `transfers, drains and rolling restarts under a backlog: ${NO_HARM}, limits hold, no queue pauses for ${PAUSE_MS_MAX} ms`,
   roundsDefault: 20,
-  async run(context) {
-    const commands = await findWorkerCommands(context);
+  run(context) {
+    const commands = findWorkerCommands(context);
     return withCluster(context, STABLE_LEADER, (fixture) => runPlannedOperations(context, fixture, commands));
   },
 };
@@ -31,8 +31,8 @@ export const jobBacklogScenario: Scenario = {
   name: 'job-backlog',
   goal: `transfers and a restart of the leader under a backlog of at-least-once jobs: ${NO_HARM}`,
   roundsDefault: 7,
-  async run(context) {
-    const commands = await findWorkerCommands(context);
+  run(context) {
+    const commands = findWorkerCommands(context);
     return withCluster(context, STABLE_LEADER, async (fixture) => {
       const queues = await startJobQueues(fixture, commands, { depth: 1_000, fieldsOf: () => ({}) });
       const backlog = new Backlog(fixture.cleanup, fixture.api, queues);
