@@ -7,13 +7,9 @@ import (
 	"net/http"
 	"reflect"
 	"regexp"
-	"strings"
 )
 
 const resultBytesMax, payloadBytesMax = 16 << 10, 768 << 10
-
-// lineSeparators reverts the only escapes that encoding/json writes for valid characters outside ASCII.
-var lineSeparators = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029")
 
 // taskName matches APP:JOB.
 var taskName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,58}[a-z0-9])?:[A-Za-z0-9][\w.-]{0,63}$`)
@@ -121,9 +117,7 @@ func (j *JobType[T, R]) encode(data T) (body envelope, err error) {
 	default:
 		body.Validated = true
 	}
-	if body.Data, err = encodeJSON(&data); len(body.Data) > payloadBytesMax {
-		body.Data = []byte(lineSeparators.Replace(string(body.Data)))
-	}
+	body.Data, err = encodeJSON(&data)
 	if size := len(body.Data); size > payloadBytesMax {
 		const format = "the payload of the job %s has %d bytes, and the limit is %d; pass a reference instead: docs/jobs.md#large-payloads"
 		return body, &Error{Code: "callback_body_too_large", Status: 413, Detail: fmt.Sprintf(format, j.name, size, payloadBytesMax), notSent: true}

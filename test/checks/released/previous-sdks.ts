@@ -39,5 +39,8 @@ export async function runPythonTests(t: TestContext, checkout: string): Promise<
   for (const module of PYTHON_TESTS) await runClientTestSuite(t, folder, 'python3', '-B', `${module}.py`);
 }
 
+/** Go 1.27 escapes U+2028 in a `json.RawMessage`, which makes the largest payload of 0.10.0 exceed the size limit. */
+const FORMER_JSON = 'GOEXPERIMENT=nojsonv2';
+
 export const runGoTests = (t: TestContext, checkout: string): Promise<void> =>
-  runClientTestSuite(t, omitUpgradeTests(checkout, 'go'), 'go', 'test', '-count=1', '.');
+  runClientTestSuite(t, omitUpgradeTests(checkout, 'go'), 'env', FORMER_JSON, 'go', 'test', '-count=1', '.');
