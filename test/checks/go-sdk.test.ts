@@ -33,9 +33,10 @@ async function buildAndRunApplication(t: TestContext, buildEnv: Readonly<Record<
     env: { ...process.env, GOPROXY: 'off', ...buildEnv },
     stdio: 'pipe',
   });
-  const node = await startNode({ dataDir: null, log: () => {} });
+  // The page uses the node of `npm start`, which requires no token.
+  const node = await startNode({ dataDir: null, settings: { insecure_open: true }, log: () => {} });
   t.after(node.stop);
-  const child = spawn(join(cwd, 'clinic'), { env: { XCRON_URL: node.url, XCRON_API_TOKEN: node.token } });
+  const child = spawn(join(cwd, 'clinic'), { env: { XCRON_URL: node.url } });
   t.after(() => child.kill('SIGKILL'));
   const { output, ended } = captureChildOutput(child);
   await until(() => output().includes('reminding Ada'), output);
