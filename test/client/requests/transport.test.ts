@@ -17,9 +17,6 @@ const job = { app: 'shop', job: 'mail', data: 'é' };
 const receipt = { id: '7', run: 1, next_at: null };
 const accepted = { status: 200, body: JSON.stringify({ items: [receipt] }) };
 
-const undiciMajor = Number.parseInt(process.versions.undici, 10);
-/** From Node 26 on, the SDK does not use the dispatcher directly. */
-const needsFetch = undiciMajor >= 8;
 const usedFetch = ({ headers }: RecordedRequest): boolean => 'sec-fetch-mode' in headers;
 
 function useDispatcher(t: TestContext, dispatcher: Dispatcher): void {
@@ -80,7 +77,7 @@ test('jobs use the proxy and the private CA of the global dispatcher', async (t)
     assert.deepEqual(await xcron.enqueue(job), receipt);
     assert.deepEqual(tunnels, [`localhost:${node.port}`]);
   });
-  assert.deepEqual(node.requests.map(usedFetch), [needsFetch, needsFetch]);
+  assert.deepEqual(node.requests.map(usedFetch), [false, false]);
 });
 
 test('a MockAgent intercepts jobs', async (t) => {
@@ -107,17 +104,17 @@ test('jobs use fetch while it is replaced or traced', async (t) => {
   const trace = (): void => {};
   subscribe('undici:request:create', trace);
   await xcron.enqueue(job).finally(() => unsubscribe('undici:request:create', trace));
-  assert.deepEqual(node.requests.map(usedFetch), [true, true, needsFetch, true]);
+  assert.deepEqual(node.requests.map(usedFetch), [true, true, false, true]);
 });
 
-test('a healthy enqueue creates an abort signal only for fetch, and leaves no listener on the caller’s', async (t) => {
+test('a healthy enqueue creates no abort signal, and leaves no listener on the caller’s', async (t) => {
   const node = await startFakeNode(t, () => accepted);
   const spare = await startFakeNode(t, () => accepted);
   const { signal } = new AbortController();
   const xcron = connect({ url: [node.url, spare.url] });
   const signals = t.mock.getter(AbortController.prototype, 'signal');
   assert.deepEqual(await xcron.enqueue(job, { signal }), receipt);
-  assert.equal(signals.mock.callCount() > 0, needsFetch);
+  assert.equal(signals.mock.callCount(), 0);
   assert.deepEqual([getEventListeners(signal, 'abort'), spare.requests], [[], []]);
 });
 
@@ -182,10 +179,8 @@ for (const isAnnounced of [true, false])
         const xcron = connect({ url: '${await listen(t, server)}' });
         for (let count = 0; count < 40; count++) await xcron.enqueue(${JSON.stringify(job)}, ${JSON.stringify(options)});`;
       await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script]);
-      // A close that arrives just as the next request starts costs one more connection. The SDK waits for an announced
-      // one only with undici 7, where every further call would reconnect too.
-      const connectionsMax = isAnnounced && undiciMajor === 7 ? 2 : 3;
-      assert.ok(connections >= 2 && connections <= connectionsMax, `${connections} connections`);
+      // A close that arrives just as the next request starts costs one more connection.
+      assert.ok(connections >= 2 && connections <= 3, `${connections} connections`);
     });
 
 test('the error page of a gateway is reported as such', async (t) => {
