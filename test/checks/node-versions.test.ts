@@ -12,7 +12,7 @@ import { ROOT, readProjectFile } from '../support/project-files.ts';
 import { ensurePackage } from './built-package.ts';
 import { cleanEnvironment } from './clean-environment.ts';
 
-const OLDEST = '22.19.0';
+const OLDEST = '26.10.0';
 const NEWEST_EVEN = '26.15.1';
 
 before(async () => {
