@@ -31,7 +31,7 @@ await buildAndReplaceDirectory(join(ROOT, BUNDLE.directory), async (outDir) => {
       outDir,
       emptyOutDir: true,
       ssr: true,
-      target: 'node22',
+      target: 'node26',
       minify: false,
       reportCompressedSize: false,
       rolldownOptions: {

@@ -19,7 +19,7 @@ import { cleanEnvironment } from './clean-environment.ts';
 /** Generates the Java, PHP and TypeScript clients with the manual's commands, and manages an order timeout with each. */
 const GENERATOR = 'org.openapitools:openapi-generator-cli:7.27.0';
 /** openapi-typescript needs the compiler API of TypeScript 5. */
-const NPM_PACKAGES = ['openapi-typescript@7.13.0', 'openapi-fetch@0.17.0', 'typescript@5.9.3', '@types/node@24.19.5'];
+const NPM_PACKAGES = ['openapi-typescript@7.13.0', 'openapi-fetch@0.17.0', 'typescript@5.9.3', '@types/node@26.6.13'];
 const TOKEN = 'token-of-the-generated-clients-0123456789';
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 const STEPS = [

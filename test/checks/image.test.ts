@@ -14,7 +14,7 @@ import { assertNothingMounted, createBuildah, imageBuildSkipReason } from './con
 
 /** Builds and runs the image of ops/Dockerfile without a Docker engine. */
 const TOKEN = 'f'.repeat(32);
-const BASE = 'docker.io/library/node:24-slim';
+const BASE = 'docker.io/library/node:26-slim';
 
 describe('the container image', { skip: imageBuildSkipReason() }, () => {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-image-'));

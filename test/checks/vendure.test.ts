@@ -15,7 +15,7 @@ import { GraphqlSession } from './vendure/graphql-session.ts';
 
 const PACKAGES = [
   ...['@vendure/core@3.5.4', '@vendure/common@3.5.4', '@vendure/email-plugin@3.5.4'],
-  ...['pg@8.23.1', 'typescript@5.8.2', '@types/node@24.19.2', '@types/express@4.17.25'],
+  ...['pg@8.23.1', 'typescript@5.8.2', '@types/node@26.6.13', '@types/express@4.17.25'],
 ];
 const COMPILER_OPTIONS = { strict: true, skipLibCheck: true, module: 'nodenext', target: 'es2022', types: ['node'] };
 const STRATEGY = readProjectFile('docs/examples/vendure-strategy.ts');

@@ -17,7 +17,7 @@ import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { pinnedPackage } from '../../src/cli/launch/runtime.mjs';
 import { ROOT } from '../support/project-files.ts';
 
-export const SATISFIED_ENGINES = '>=22.19';
+export const SATISFIED_ENGINES = '>=26.0';
 /** An `engines` range for which every version of Node is too old. */
 export const UNSATISFIABLE_ENGINES = '>=9999.0';
 

@@ -119,7 +119,10 @@ describe('Node version selection', () => {
     fixture.write(`node_modules/${pinnedPackage()}/bin/node`, 'not a program');
     fixture.write('node_modules/.package-lock.json', fixture.read('package-lock.json'));
     const { code, stderr } = await fixture.run([XCRON]);
-    assert.match(stderr, /^xcron: the Node at .* does not run on this machine .*: install Node 24 and try again\n$/);
+    assert.match(
+      stderr,
+      /^xcron: the Node at .* does not run on this machine .*: install the latest Node 26 and try again\n$/,
+    );
     assert.equal(code, 2);
   });
 
@@ -166,7 +169,10 @@ describe('Node version selection', () => {
   test('a published package on an old Node prints one line and installs nothing', async (t) => {
     const fixture = createPublishedProject(t, UNSATISFIABLE_ENGINES, '');
     const { code, stdout, stderr } = await fixture.run([XCRON, 'serve'], AS_NPM_SCRIPT);
-    assert.match(stderr, /^xcron: needs Node 9999.0 or newer, and this is Node .*: install Node 24 and try again\n$/);
+    assert.match(
+      stderr,
+      /^xcron: needs Node 9999.0 or newer, and this is Node .*: install the latest Node 26 and try again\n$/,
+    );
     assert.deepEqual({ code, stdout }, { code: 2, stdout: '' });
     assert.ok(!existsSync(join(fixture.root, 'npm-ran')));
   });

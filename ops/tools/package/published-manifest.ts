@@ -84,7 +84,7 @@ const createDualExport = (module: string) => ({
   require: { types: `./cjs/${module}.d.ts`, default: `./cjs/${module}.js` },
 });
 
-export function createClientManifest({ version, license }: ProjectManifest) {
+export function createClientManifest({ version, license, engines }: ProjectManifest) {
   return {
     name: 'xcron-client',
     version,
@@ -101,8 +101,7 @@ export function createClientManifest({ version, license }: ProjectManifest) {
     main: './cjs/client/client.js',
     types: './cjs/client/client.d.ts',
     typesVersions: { '*': { webhook: ['./cjs/webhook/webhook.d.ts'] } },
-    // The first versions with `process.getBuiltinModule`.
-    engines: { node: '^20.16 || >=22.3' },
+    engines,
   };
 }
 

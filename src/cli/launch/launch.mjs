@@ -78,7 +78,7 @@ export async function launch({ root, entry, args, dev }) {
     process.exitCode = await runNode(node, [...flags, file, ...args], { env: { PATH: path } });
   } catch (error) {
     failWithUsageError(
-      `the Node at ${node} does not run on this machine (${error.message}): install Node 24 and try again`,
+      `the Node at ${node} does not run on this machine (${error.message}): install the latest Node 26 and try again`,
     );
   }
 }

@@ -84,7 +84,7 @@ export function tooOldMessage(root) {
   if (isClone(root) && isPinned(root)) {
     return `${found}; npm did not install the Node version that this project pins: run "npm ci --include=optional" and try again`;
   }
-  return `${found}: install Node 24 and try again`;
+  return `${found}: install the latest Node 26 and try again`;
 }
 
 export function readJson(path) {

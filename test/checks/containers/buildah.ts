@@ -47,7 +47,7 @@ export function createBuildah(folder: string) {
       const [, release = ''] = /^VERSION_CODENAME=(.*)$/m.exec(readFileSync('/etc/os-release', 'utf8')) ?? [];
       const archive = join(folder, 'base.tar');
       run('mmdebstrap', [
-        ...['--quiet', '--variant=minbase', '--include=ca-certificates'],
+        ...['--quiet', '--variant=minbase', '--include=ca-certificates,libatomic1'],
         `--customize-hook=chroot "$1" useradd --uid ${NODE_USER} --create-home node`,
         `--customize-hook=copy-in ${CA_CERTIFICATES} ${dirname(CA_CERTIFICATES)}`,
         `--customize-hook=sync-in ${files} /`,

@@ -12,7 +12,7 @@ export interface DebianImage {
 
 export const QEMU = 'qemu-system-x86_64';
 /** The cloud kernel has NVMe and ext4 built in, so it boots without an initial RAM disk. */
-const PACKAGES = 'systemd,systemd-sysv,libstdc++6,linux-image-cloud-amd64';
+const PACKAGES = 'systemd,systemd-sysv,libstdc++6,libatomic1,linux-image-cloud-amd64';
 
 /** Runs each line from the first serial port as a script in base64, and returns its exit code and output. */
 const SHELL_SCRIPT = `stty raw -echo
