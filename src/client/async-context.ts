@@ -6,17 +6,11 @@ export const isCloudflare = (): boolean => globalThis.navigator?.userAgent === '
 /** On Cloudflare, a context belongs to one request. */
 const hooks = isCloudflare() ? null : findBuiltin('node:async_hooks');
 
-/** Returns a function that runs its argument in the context that is current now. */
-function captureContext(): <Result>(run: () => Result) => Result {
-  const resource = hooks && new hooks.AsyncResource('xcron');
-  return (run) => (resource === null ? run() : resource.runInAsyncScope(run));
-}
-
 /** Node has no API for an empty context, so the one in which the client was loaded stands in for it. */
-const runInRoot = captureContext();
+const root = hooks && new hooks.AsyncResource('xcron');
 
-/** Runs a function outside its caller's context. It gets a copy, because before Node 24 `enterWith` would change the root. */
-export const runDetached = <Result>(run: () => Result): Result => runInRoot(captureContext)(run);
+/** Runs a function outside its caller's context. */
+export const runDetached = <Result>(run: () => Result): Result => (root === null ? run() : root.runInAsyncScope(run));
 
 const OPEN_TELEMETRY_API = Symbol.for('opentelemetry.js.api.1');
 /** The key of `suppressTracing` in @opentelemetry/core (src/trace/suppress-tracing.ts). */

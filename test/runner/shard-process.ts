@@ -1,5 +1,4 @@
 /** The code that runs in the process of a shard. */
-import { AsyncResource } from 'node:async_hooks';
 import { appendFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { after, before, describe } from 'node:test';
@@ -35,8 +34,7 @@ export function runShard(files: Shard, durationsPath: string, journal: string): 
         recordStep(journal, 'start', file);
         if (!process.getActiveResourcesInfo().includes('Timeout')) lastStartWithoutTimers = file;
       });
-      // Unbound, the load would inherit the suite of the previous file on Node 22 (lib/internal/test_runner/harness.js).
-      const load = previousLoad.then(AsyncResource.bind(() => loadFile(file, journal)));
+      const load = previousLoad.then(() => loadFile(file, journal));
       previousLoad = Promise.allSettled([load]);
       await load;
     });

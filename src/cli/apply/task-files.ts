@@ -203,11 +203,8 @@ function serializeTask(fields: JsonObject, bodyText: string | null): string {
 const appendJsonMember = (object: string, name: string, value: string): string =>
   `${object.slice(0, -1)}${object === '{}' ? '' : ','}"${name}":${value}}`;
 
-/** Every Node version that xcron supports has `JSON.rawJSON`, but TypeScript's library does not declare it yet. */
-const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => unknown };
-
 const stringifyWithBigInt = (value: unknown): string =>
-  JSON.stringify(value, (_, inner: unknown) => (typeof inner === 'bigint' ? rawJSON(String(inner)) : inner));
+  JSON.stringify(value, (_, inner: unknown) => (typeof inner === 'bigint' ? JSON.rawJSON(String(inner)) : inner));
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 

@@ -10,7 +10,10 @@ import { checkRemainder, describeMidnightEnd } from './unread-days.ts';
 
 const MONTHS = MONTH_NAMES.map((name) => name.toLowerCase());
 const MONTH_NAME = `(?<month>${MONTHS.flatMap((name) => [name, name.slice(0, 3)]).join('|')}|sept)`;
-const DAY = String.raw`(?<day>\d\d?)(?!\d)(?:st|nd|rd|th)?`;
+const DAY_END = String.raw`(?!\d)(?:st|nd|rd|th)?`;
+const DAY = String.raw`(?<day>\d\d?)${DAY_END}`;
+/** A group name may repeat only in different alternatives. */
+const BARE_DAY = String.raw`\d\d?${DAY_END}`;
 const YEAR = String.raw`(?<year>(?:19|2\d)\d\d)`;
 const GAP = String.raw`[-/.,\p{Zs}]{0,3}`;
 const MARK = String.raw`[-/.]\p{Zs}?`;
@@ -29,15 +32,10 @@ const FORMS = [
   (form) =>
     String.raw`(?<![a-z\d])(?:${ENGLISH_WEEKDAY}\.?,?\p{Zs}{1,3})?${form}(?!\d|-\d\d-\d\d(?![-\d]))(?:${TIME})?`,
 );
-/** Node 22 allows each group name only once in a pattern. */
-const withoutGroupNames = (source: string): string => source.replace(/\(\?<\w+>/g, '(?:');
-const WRITTEN_DATE = new RegExp(withoutGroupNames(FORMS.join('|')), 'giu');
-const FORM_PATTERNS = FORMS.map((form) => new RegExp(form, 'iuy'));
+const WRITTEN_DATE = new RegExp(FORMS.join('|'), 'giu');
 /** Days that could pass for row numbers, as in `24, 25, 26 Dec 2027` and `24., 25.12.2027`. */
 const LISTED_DAYS = new RegExp(
-  withoutGroupNames(
-    String.raw`^(?:${DAY}, ){1,30}${DAY} ${MONTH_NAME}[^,]*$|^(?:${DAY}\., ?|${DAY}, [0-3]?\d, ){1,30}${DAY}[. ]`,
-  ),
+  String.raw`^(?:${BARE_DAY}, ){1,30}${BARE_DAY} ${MONTH_NAME}[^,]*$|^(?:${BARE_DAY}\., ?|${BARE_DAY}, [0-3]?\d, ){1,30}${BARE_DAY}[. ]`,
   'iu',
 );
 
@@ -58,16 +56,7 @@ function findDates(line: string): readonly RegExpExecArray[] {
   const masked = text.replace(WRITTEN_DATE, '\0');
   const cells = masked.match(/"[^"]*"|[^,;|\t"]+/g) ?? [];
   const isListed = /^[\s"'*•-]*\0/.test(masked) || cells.some((cell) => /^[\s"']*\0(?:[\s/.-]+\0)?[\s"']*$/.test(cell));
-  return isListed ? [...text.matchAll(WRITTEN_DATE)].flatMap(({ index }) => matchForm(text, index)) : [];
-}
-
-function matchForm(text: string, index: number): readonly RegExpExecArray[] {
-  for (const pattern of FORM_PATTERNS) {
-    pattern.lastIndex = index;
-    const match = pattern.exec(text);
-    if (match !== null) return [match];
-  }
-  return [];
+  return isListed ? [...text.matchAll(WRITTEN_DATE)] : [];
 }
 
 function orderOf({ 0: example, groups: { first, second } = {} }: RegExpExecArray): DateOrder | null {

@@ -20,7 +20,7 @@ function serveThenLeave(connection: Duplex): void {
 
 const createJoiner = (receivers: ReceiverRegistry) => (worker: (connection: Duplex) => unknown) => {
   const [nodeEnd, workerEnd] = duplexPair();
-  // Both ends of a socket close together. On Node 22, those of a pair do not.
+  // Both ends of a socket close together. Those of a pair do not.
   nodeEnd.once('close', () => workerEnd.destroy());
   workerEnd.once('close', () => nodeEnd.destroy());
   const ended = worker(workerEnd);
