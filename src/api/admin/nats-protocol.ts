@@ -23,12 +23,7 @@ export interface AdminRequest {
 const validators = new Map<string, Validator>();
 
 function getValidator(operation: AdminOperation): Validator {
-  let validator = validators.get(operation.name);
-  if (validator === undefined) {
-    validator = Compile(operation.input);
-    validators.set(operation.name, validator);
-  }
-  return validator;
+  return validators.getOrInsertComputed(operation.name, () => Compile(operation.input));
 }
 
 export function parseAdminRequest(operation: AdminOperation, data: Uint8Array): Result<AdminRequest, AdminError> {

@@ -106,8 +106,7 @@ const outcomeCaches = new WeakMap<SchedulerNode, Map<CommandId, Promise<AdminOut
 
 function runIdempotently({ node, requestId }: AdminContext, work: () => Promise<AdminOutcome>): Promise<AdminOutcome> {
   if (requestId === null) return work();
-  const cache = outcomeCaches.get(node) ?? new Map<CommandId, Promise<AdminOutcome>>();
-  outcomeCaches.set(node, cache);
+  const cache = outcomeCaches.getOrInsertComputed(node, () => new Map<CommandId, Promise<AdminOutcome>>());
   const cached = cache.get(requestId);
   if (cached !== undefined) return cached;
   const outcome = work();

@@ -19,11 +19,7 @@ const LOOKUP_TIMEOUT_MS = 10_000;
 /** Returns a function that looks each user up once. */
 export function createAccountLookup(): (name: string) => Lookup {
   const known = new Map<string, Lookup>();
-  return (name) => {
-    const found = known.get(name) ?? lookUpAccount(name);
-    known.set(name, found);
-    return found;
-  };
+  return (name) => known.getOrInsertComputed(name, () => lookUpAccount(name));
 }
 
 /** Uses the shell instead of /etc/passwd, which lacks the users of a directory service and of macOS. */

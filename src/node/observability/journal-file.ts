@@ -116,9 +116,7 @@ export class JournalFile implements JournalStore {
   }
 
   #encodeRecord(record: JournalRecord): Buffer {
-    const line = this.#encoded.get(record) ?? encodeLine(stripUserData(record));
-    this.#encoded.set(record, line);
-    return line;
+    return this.#encoded.getOrInsertComputed(record, () => encodeLine(stripUserData(record)));
   }
 }
 

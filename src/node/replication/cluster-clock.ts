@@ -51,9 +51,7 @@ export function createClusterClock(clock: Clock, core: () => RaftCore, logTimeMs
   clusterTime.set(logTimeMs === 0 ? clock.nowMs() : logTimeMs);
 
   function clockOf(voter: MemberId): RemoteClock {
-    const known = clocks.get(voter) ?? new RemoteClock(clock);
-    clocks.set(voter, known);
-    return known;
+    return clocks.getOrInsertComputed(voter, () => new RemoteClock(clock));
   }
 
   /**

@@ -49,10 +49,8 @@ function addToCache(format: string, { timezone, dst }: ScheduleParseContext, sch
     cacheSize = 0;
   }
   cacheSize += 1;
-  const byDstRule = cache.get(timezone) ?? new Map<string, Map<string, CronSchedule>>();
-  cache.set(timezone, byDstRule);
-  const byExpression = byDstRule.get(dst) ?? new Map<string, CronSchedule>();
-  byDstRule.set(dst, byExpression);
+  const byDstRule = cache.getOrInsertComputed(timezone, () => new Map<string, Map<string, CronSchedule>>());
+  const byExpression = byDstRule.getOrInsertComputed(dst, () => new Map<string, CronSchedule>());
   byExpression.set(format, schedule);
 }
 

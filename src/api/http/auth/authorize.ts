@@ -39,9 +39,7 @@ export function createHandlerDepsProvider(
   };
   return (caller, namespace) => {
     if (namespace !== undefined) return buildDeps(caller, namespace);
-    const deps = cache.get(caller) ?? buildDeps(caller);
-    cache.set(caller, deps);
-    return deps;
+    return cache.getOrInsertComputed(caller, () => buildDeps(caller));
   };
 }
 

@@ -53,9 +53,7 @@ export function parseReportPeriod(
   const periods = new Map<string, ZonedPeriod>();
   return ok((taskTimezone) => {
     const chosen = zone ?? findZone(taskTimezone) ?? UTC_ZONE;
-    const period = periods.get(chosen.name) ?? splitIntoDays(since, until, chosen, nowMs);
-    periods.set(chosen.name, period);
-    return period;
+    return periods.getOrInsertComputed(chosen.name, () => splitIntoDays(since, until, chosen, nowMs));
   });
 }
 

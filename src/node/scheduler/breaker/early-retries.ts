@@ -63,8 +63,7 @@ export class EarlyRetries {
       for (const key of listWakeableQueues(routeState, by)) {
         const size = this.#options.queues.sizeOf(key);
         if (size === 0) continue;
-        const wake = this.#wakes.get(wakeIdOf(routeState)) ?? createWakeUp(routeState, nowMs);
-        this.#wakes.set(wakeIdOf(routeState), wake);
+        const wake = this.#wakes.getOrInsertComputed(wakeIdOf(routeState), () => createWakeUp(routeState, nowMs));
         wake.pending.set(key, size);
         this.#activate(wake, nowMs);
       }

@@ -52,8 +52,7 @@ export class JobHolds {
   holdOf(app: string, jobType: string | null, nowMs: number): JobHold | null {
     const reason = this.reasonOf(app, jobType);
     if (reason === null) return null;
-    const holds: AppHolds = this.#byApp.get(app) ?? { byJobType: new Map(), shared: new Map() };
-    this.#byApp.set(app, holds);
+    const holds = this.#byApp.getOrInsertComputed(app, () => ({ byJobType: new Map(), shared: new Map() }));
     const hasRoom = holds.byJobType.size < JOB_QUEUES_PER_NAME_MAX && this.#active.size < JOB_QUEUES_MAX;
     return jobType !== null && (hasRoom || holds.byJobType.has(jobType))
       ? this.#getOrCreate(holds.byJobType, jobType, reason, nowMs)

@@ -112,8 +112,7 @@ function addTarget(targets: Map<string, TargetTasks>, definition: DefinitionSumm
   const url = resolveCallbackUrl(definition);
   if (!URL.canParse(url)) return;
   const { origin, path, location } = parseTargetKeys(url);
-  const target = targets.get(origin) ?? { tasks: 0, urlsByRoute: new Map() };
-  targets.set(origin, target);
+  const target = targets.getOrInsertComputed(origin, () => ({ tasks: 0, urlsByRoute: new Map() }));
   target.tasks += 1;
   if (target.urlsByRoute.size < ROUTES_PER_TARGET_MAX) target.urlsByRoute.set(path, location);
 }

@@ -143,9 +143,7 @@ export const enqueueJobsRoute = defineRoute({
 const draftCaches = new WeakMap<ApiContext['defaults'], DraftCache>();
 
 function getDraftCache({ defaults }: ApiContext): DraftCache {
-  const cache: DraftCache = draftCaches.get(defaults) ?? createLruMap(CACHED_JOB_SETTINGS_MAX);
-  draftCaches.set(defaults, cache);
-  return cache;
+  return draftCaches.getOrInsertComputed(defaults, () => createLruMap(CACHED_JOB_SETTINGS_MAX));
 }
 
 /** Jobs without a key or an idempotency key share a batch. The others need their task exactly as the write left it, for the run number. */

@@ -87,11 +87,8 @@ export function createGuardedConnector(
   // undici caches TLS sessions by host name (`lib/core/connect.js`), and a resumed session keeps its client identity.
   // Each version of a certificate therefore has its own connector.
   const connectorsByContext = new WeakMap<SecureContext, buildConnector.connector>();
-  const getCertificateConnector = async ({ context }: ClientCertificate): Promise<buildConnector.connector> => {
-    const connector = connectorsByContext.get(context) ?? buildTlsConnector(context);
-    connectorsByContext.set(context, connector);
-    return connector;
-  };
+  const getCertificateConnector = async ({ context }: ClientCertificate): Promise<buildConnector.connector> =>
+    connectorsByContext.getOrInsertComputed(context, () => buildTlsConnector(context));
 
   return (target, callback) => {
     const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);

@@ -23,8 +23,7 @@ export class BufferBudget {
 
   /** Returns false if the body must wait until `resume` is called. In both cases, `release` must follow. */
   acquire(origin: string, owner: object, resume: () => void): boolean {
-    const bodies: OriginBodies = this.#origins.get(origin) ?? { admitted: new Set(), waiting: new Map() };
-    this.#origins.set(origin, bodies);
+    const bodies = this.#origins.getOrInsertComputed(origin, () => ({ admitted: new Set(), waiting: new Map() }));
     if (this.#tryAdmit(bodies, owner)) return true;
     bodies.waiting.set(owner, resume);
     return false;
