@@ -17,7 +17,8 @@ test('zstd frames of every header form are decoded in sequence, and a cut anywhe
         };
         const frame = zstdCompressSync(text, { params, pledgedSrcSize });
         assert.deepEqual(await decode(SKIPPABLE, frame, frame), { bytes: Buffer.from(text + text), extent: 'whole' });
-        for (let end = 1; end < frame.length; end++)
+        // The first byte alone is the text "(", which passes for a body that a proxy has decoded.
+        for (let end = 2; end < frame.length; end++)
           assert.equal((await decode(frame.subarray(0, end))).extent, 'damaged');
         assert.equal((await decode(frame, frame.subarray(0, -1))).extent, 'damaged');
       }
