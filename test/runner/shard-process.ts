@@ -1,4 +1,5 @@
 /** The code that runs in the process of a shard. */
+import { AsyncResource } from 'node:async_hooks';
 import { appendFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { after, before, describe } from 'node:test';
@@ -34,7 +35,8 @@ export function runShard(files: Shard, durationsPath: string, journal: string): 
         recordStep(journal, 'start', file);
         if (!process.getActiveResourcesInfo().includes('Timeout')) lastStartWithoutTimers = file;
       });
-      const load = previousLoad.then(() => loadFile(file, journal));
+      // Unbound, the load would run outside its suite on Node 26.10 (lib/internal/test_runner/harness.js).
+      const load = previousLoad.then(AsyncResource.bind(() => loadFile(file, journal)));
       previousLoad = Promise.allSettled([load]);
       await load;
     });
