@@ -54,7 +54,7 @@ export class IdleWaiter {
       services.isRunning(stallMonitor.name) ||
       services.isRunning(upstreamMonitor.name) ||
       dispatcher.inFlightCount > 0;
-    for (let wasBusy = true; wasBusy; ) {
+    for (let wasBusy = true; wasBusy;) {
       // The barrier forces a turn, which claims the due runs.
       await replica.readBarrier();
       wasBusy = isBusy() || stallMonitor.isDue() || upstreamMonitor.isDue();

@@ -94,7 +94,7 @@ export function createDiskFullAlert(values: SettingValues, log: Logger, clock: C
   }
 
   async function resolveWhenReady(url: string, sinceMs: number, signal: AbortSignal): Promise<void> {
-    for (let readyMs = 0; readyMs <= QUIET_MS && !signal.aborted; ) {
+    for (let readyMs = 0; readyMs <= QUIET_MS && !signal.aborted;) {
       // Some file systems refuse even an empty file until space has been freed.
       if (marker.read() !== sinceMs) marker.write(sinceMs);
       await sleep(clock, POLL_INTERVAL_MS, signal);

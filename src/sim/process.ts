@@ -36,5 +36,4 @@ export type ProposeOutcome =
   | { readonly kind: 'refused' };
 
 export type ReadOutcome =
-  | { readonly kind: 'read'; readonly index: LogIndex; readonly hash: number }
-  | { readonly kind: 'refused' };
+  { readonly kind: 'read'; readonly index: LogIndex; readonly hash: number } | { readonly kind: 'refused' };

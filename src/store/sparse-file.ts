@@ -17,7 +17,7 @@ export async function appendSparse(handle: FileHandle, file: string, data: Uint8
     assertRoom(`the next chunk of ${file}`, data.length + getCopyMarginBytes(fileBytes, space), space);
   const ranges = listNonZeroRanges(data, offset);
   for (const { start, end } of ranges)
-    for (let at = start; at < end; ) at += (await handle.write(data, at, end - at, offset + at)).bytesWritten;
+    for (let at = start; at < end;) at += (await handle.write(data, at, end - at, offset + at)).bytesWritten;
   // This comes last, so that the length of an interrupted file covers no unwritten data.
   if (ranges.at(-1)?.end !== data.length) await handle.truncate(fileBytes);
 }

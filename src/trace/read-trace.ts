@@ -93,7 +93,7 @@ const HEADER_PREFIX = `{"format":"${TRACE_FORMAT}"`;
 const isHeaderPrefix = (row: string): boolean => row.startsWith(HEADER_PREFIX) || HEADER_PREFIX.startsWith(row);
 
 function* rowsAfter(text: string, from: number): Generator<{ readonly row: string; readonly ends: boolean }> {
-  for (let at = from; at < text.length; ) {
+  for (let at = from; at < text.length;) {
     const newline = text.indexOf('\n', at);
     const end = newline < 0 ? text.length : newline;
     if (end > at) yield { row: text.slice(at, end), ends: newline >= 0 };

@@ -18,8 +18,7 @@ export interface DecodedFrame {
 }
 
 type UnpackResult =
-  | { readonly ok: true; readonly parts: DecodedFrame }
-  | { readonly ok: false; readonly cause: 'garbled' | 'forged' };
+  { readonly ok: true; readonly parts: DecodedFrame } | { readonly ok: false; readonly cause: 'garbled' | 'forged' };
 
 export function packFrame(
   subject: string,

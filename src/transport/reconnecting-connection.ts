@@ -169,7 +169,7 @@ export class ReconnectingConnection {
   async #returnTo(url: string, fallback: NatsConnection): Promise<void> {
     const { access, name, clock } = this.#options;
     let timeoutMs = CONNECT_TIMEOUT_MS;
-    for (let successes = 0; successes < 2; ) {
+    for (let successes = 0; successes < 2;) {
       await sleep(clock, RETURN_INTERVAL_MS);
       if (fallback.isClosed()) return;
       const loopAtStart = performance.eventLoopUtilization();

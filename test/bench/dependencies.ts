@@ -35,7 +35,7 @@ interface Step {
 }
 
 async function waitUntilIdle(node: NodeProcess): Promise<void> {
-  for (let before = Number.NEGATIVE_INFINITY; readCpuSeconds(node) - before > IDLE_CPU_SECONDS; ) {
+  for (let before = Number.NEGATIVE_INFINITY; readCpuSeconds(node) - before > IDLE_CPU_SECONDS;) {
     before = readCpuSeconds(node);
     await sleep(IDLE_INTERVAL_MS);
   }

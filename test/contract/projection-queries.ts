@@ -100,7 +100,7 @@ export async function readAllPages<T, P>(
   cursorOf: (item: T) => P,
 ): Promise<T[]> {
   const all: T[] = [];
-  for (let after: P | null = null; ; ) {
+  for (let after: P | null = null; ;) {
     const page: readonly T[] = await read(after);
     all.push(...page);
     const last = page.at(-1);

@@ -43,7 +43,7 @@ export interface ProjectionUnderTest {
 export async function applyToProjection(projection: Projection, index: number, content: EntryContent): Promise<void> {
   // Entries are still applied when the state can no longer be written.
   await projection.waitForCapacity().catch(() => undefined);
-  for (let missing = projection.findMissing(collectEntityRefs(content)); missing.length > 0; ) {
+  for (let missing = projection.findMissing(collectEntityRefs(content)); missing.length > 0;) {
     await projection.load(collectEntityRefs(content));
     missing = projection.findMissing(collectEntityRefs(content));
   }

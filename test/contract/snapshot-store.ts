@@ -58,7 +58,7 @@ async function readAllChunks(
   chunkBytes = 700,
 ): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
-  for (let offset = 0; offset < bytes; ) {
+  for (let offset = 0; offset < bytes;) {
     const read = await snapshots.read(snapshotId, offset, chunkBytes);
     assert.ok(read !== null, `${snapshotId} at ${offset}`);
     assert.deepEqual(read, toSnapshotChunk(read.data));

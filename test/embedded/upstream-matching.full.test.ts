@@ -131,7 +131,7 @@ describe('an upstream task whose ledger has only counts for a day', () => {
     await stopUntil('2027-03-01T08:04:30Z');
     const scramble = ({ headers }): number => (Date.parse(headers['xcron-scheduled-at']) / 60_000) ** 2 % 1_009;
     async function reportAll(path: string): Promise<void> {
-      for (let reported = 0; ; ) {
+      for (let reported = 0; ;) {
         await clock.advance('1s');
         const open = target.received.filter((request) => request.path === path).slice(reported);
         if (open.length === 0) return;

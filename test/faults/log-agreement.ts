@@ -45,7 +45,7 @@ export function* entriesThrough(dataDirectory: string, throughIndex: LogIndex): 
   try {
     const log = openLogStore(directory);
     try {
-      for (let next = log.base.index + 1; next <= throughIndex; ) {
+      for (let next = log.base.index + 1; next <= throughIndex;) {
         const entries = log.read(next, READ_BYTES);
         if (entries.length === 0) return;
         for (const entry of entries) if (entry.index <= throughIndex) yield entry;

@@ -90,7 +90,7 @@ export async function withSteppedCluster(
   const { nowMs } = clock;
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
   const until: VirtualTime['until'] = async (condition, describeFailure) => {
-    for (const deadlineMs = nowMs() + READY_MS_MAX; !(await condition()); ) {
+    for (const deadlineMs = nowMs() + READY_MS_MAX; !(await condition());) {
       if (nowMs() >= deadlineMs) assert.fail(await describeFailure());
       await sleep(POLL_INTERVAL_MS);
     }

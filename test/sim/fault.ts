@@ -178,7 +178,7 @@ function planFaults(
   const faults: Fault[] = [];
   if (kinds.length === 0) return faults;
   const weighted = kinds.flatMap((kind) => Array.from({ length: WEIGHTS[kind] }, () => kind));
-  for (let atMs = 300; ; ) {
+  for (let atMs = 300; ;) {
     atMs += -Math.log(1 - random.next()) * meanIntervalMs;
     if (atMs > untilMs) return faults;
     faults.push(makeFault(random.pick(weighted), Math.round(atMs), random, nodes));

@@ -34,7 +34,7 @@ export function* waitUntil(
   rule: SimulationRule = 'Liveness',
 ): Generator<void, void> {
   const endMs = queue.nowMs + withinMs;
-  for (let nextPollAtMs = queue.nowMs; ; ) {
+  for (let nextPollAtMs = queue.nowMs; ;) {
     if (queue.nowMs >= nextPollAtMs) {
       const reason = pendingReason();
       if (reason === null) return;

@@ -133,7 +133,7 @@ function formatDetection(found: MutantDetection): string {
 function* selectSeeds({ seed, seeds, minutes }: SimFlags): Generator<number> {
   if (seed !== null) yield seed;
   else if (minutes === null) yield* firstSeeds(seeds ?? SEEDS);
-  else for (const untilMs = performance.now() + minutes * 60_000; performance.now() < untilMs; ) yield randomSeed();
+  else for (const untilMs = performance.now() + minutes * 60_000; performance.now() < untilMs;) yield randomSeed();
 }
 
 async function runEdits(flags: SimFlags): Promise<number> {

@@ -30,7 +30,7 @@ export async function shrink(
     return true;
   };
   let kept = injected;
-  for (let size = Math.ceil(kept.length / 2); size >= 1 && tries < TRIES_MAX; ) {
+  for (let size = Math.ceil(kept.length / 2); size >= 1 && tries < TRIES_MAX;) {
     const without = await tryOmitChunk(kept, size, async (fewer) => tries < TRIES_MAX && (await stillFails(fewer)));
     if (without === null) {
       if (size === 1) break;

@@ -24,7 +24,7 @@ randomizedTest('accepted work finishes with room for a snapshot, on disks from 3
     assert.doesNotThrow(() => {
       while (model.seconds < offerSeconds) model.step(rate, kind === 'backlog' ? 0 : 2 * rate);
       while (model.waitingTasks > 0) model.step(0, 2 * rate);
-      for (const end = model.seconds + 1_800; model.seconds < end; ) model.step(0, 0);
+      for (const end = model.seconds + 1_800; model.seconds < end;) model.step(0, 0);
     }, label);
     assert.ok(model.fitsSnapshot, label);
     assert.ok(model.isAccepting || kind === 'protected', label);

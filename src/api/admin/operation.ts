@@ -109,8 +109,7 @@ export interface AdminError {
 }
 
 export type AdminOutcome<Value = unknown> =
-  | { readonly ok: true; readonly result: Value }
-  | { readonly ok: false; readonly error: AdminError };
+  { readonly ok: true; readonly result: Value } | { readonly ok: false; readonly error: AdminError };
 
 /** `Value` is inferred from the caller's return type, so that the compiler also finds members that the schema lacks. */
 export const adminSuccess = <Value>(result: NoInfer<Value>): AdminOutcome<Value> => ({ ok: true, result });

@@ -77,10 +77,7 @@ export interface ApiRoute {
  * instead of the type arguments, so that a checked response is also one of an unknown body.
  */
 export type HandlerResult<Body = unknown> =
-  | Readonly<ApiResponse<Body>>
-  | Readonly<PageResponse<Body>>
-  | StreamingResponse
-  | ApiError;
+  Readonly<ApiResponse<Body>> | Readonly<PageResponse<Body>> | StreamingResponse | ApiError;
 
 interface RouteDefinition<Id extends string, Schema extends TSchema> extends Omit<ApiRoute, 'handle'> {
   readonly id: Id;

@@ -97,8 +97,7 @@ interface ClientOptions {
 }
 
 export type OpenStreamResult =
-  | { readonly ok: true; readonly body: AsyncIterable<Uint8Array>; readonly headers: IncomingHttpHeaders }
-  | ApiFailure;
+  { readonly ok: true; readonly body: AsyncIterable<Uint8Array>; readonly headers: IncomingHttpHeaders } | ApiFailure;
 
 /** The expected response to a streaming request. The default is an event stream. */
 export interface StreamKind {

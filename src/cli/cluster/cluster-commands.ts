@@ -228,7 +228,7 @@ async function showTrace(options: ClusterOptions, context: CommandContext): Prom
   if (typeof client === 'number') return client;
   let after = 0;
   let lines = 0;
-  for (let until = 1; after < until; ) {
+  for (let until = 1; after < until;) {
     const response = await client.send({
       route: 'readTraceCluster',
       method: 'GET',

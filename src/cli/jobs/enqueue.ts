@@ -67,7 +67,7 @@ async function printResult(
   const path = '/v1/jobs/results?wait=10s';
   const body = JSON.stringify({ jobs: [job] });
   const request = { route: 'awaitJobs', method: 'POST', path, body, expectedField: 'items' } as const;
-  for (let respondedAtMs = performance.now(); ; ) {
+  for (let respondedAtMs = performance.now(); ;) {
     const { response } = await sendWithRetries(client, request);
     if (!response.ok && response.isGatewayError && performance.now() - respondedAtMs < GATEWAY_OUTAGE_MS_MAX) continue;
     respondedAtMs = performance.now();

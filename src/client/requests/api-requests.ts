@@ -42,7 +42,7 @@ export function createApiRequests(call: ReturnType<typeof createRequestSender>) 
     options?: ReadOptions,
     query?: object,
   ): AsyncGenerator<Item, void, undefined> {
-    for (let cursor: string | null | undefined; cursor !== null; ) {
+    for (let cursor: string | null | undefined; cursor !== null;) {
       const page: Page<Item> = await read(path, options, { ...query, cursor });
       yield* page.items;
       cursor = page.next_cursor;

@@ -57,7 +57,7 @@ export const isExtraWorkday = (within: ScheduleRestrictions, day: number): boole
 function firstWeekendDayFrom(within: ScheduleRestrictions, from: number): number {
   const { otherwise, workdays = MONDAY_TO_FRIDAY, except } = within;
   if (otherwise === undefined || new Set(workdays).size === 7) return Number.POSITIVE_INFINITY;
-  for (let day = from; ; ) {
+  for (let day = from; ;) {
     const span = findSpanFrom(getExtraWorkdays(except) ?? [], day);
     if (span !== undefined && span.fromDay <= day) day = span.throughDay + 1;
     else if (workdays.includes(getWeekday(day))) day += 1;
@@ -67,7 +67,7 @@ function firstWeekendDayFrom(within: ScheduleRestrictions, from: number): number
 
 /** Returns the first day at or after `from` that is not a day off. */
 function firstWorkdayFrom(within: ScheduleRestrictions, from: number): number {
-  for (let day = from; ; ) {
+  for (let day = from; ;) {
     const span = findSpanFrom(within.except?.days ?? [], day);
     if (span !== undefined && span.fromDay <= day) day = span.throughDay + 1;
     else if (isWorkday(within, day)) return day;

@@ -77,7 +77,7 @@ function readSmallFile(path: string): Buffer | null {
   const buffer = Buffer.allocUnsafe(SMALL_FILE_BYTES_MAX + 1);
   const descriptor = openSync(path, 'r');
   try {
-    for (let bytes = 0; bytes < buffer.length; ) {
+    for (let bytes = 0; bytes < buffer.length;) {
       const count = readSync(descriptor, buffer, bytes, buffer.length - bytes, null);
       if (count === 0) return buffer.subarray(0, bytes);
       bytes += count;

@@ -108,7 +108,7 @@ function scanFrames(handle: number, sizeBytes: number): WalScan {
   let framesAfterBad = 0;
   let commitsAfterBad = 0;
 
-  for (let frame = 0; frame < frameCount; ) {
+  for (let frame = 0; frame < frameCount;) {
     const batch = Math.min(FRAMES_PER_READ, frameCount - frame);
     readSync(handle, buffer, 0, batch * frameBytes, HEADER_BYTES + frame * frameBytes);
     for (let i = 0; i < batch; i += 1, frame += 1) {

@@ -207,7 +207,7 @@ export function createRepairingClient(client: ProjectionClient): RepairingClient
   }
 
   async function retryOnCorruption<T>(work: () => Promise<T>): Promise<T> {
-    for (let repairs = 0; ; ) {
+    for (let repairs = 0; ;) {
       if (replacement !== undefined) await replacement.catch(() => undefined);
       const generation = fileGeneration;
       try {

@@ -134,7 +134,7 @@ function openState(path: string): StateFile {
   /** Uses up to half of the worker's time. */
   async function backfillInBackground(): Promise<void> {
     isBackfilling = true;
-    for (let stepMs = 0; findBackfill() !== undefined && writeError === undefined; ) {
+    for (let stepMs = 0; findBackfill() !== undefined && writeError === undefined;) {
       await pause(stepMs);
       const startedMs = performance.now();
       continueBackfill();

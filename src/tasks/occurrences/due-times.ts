@@ -54,7 +54,7 @@ export const findDueTimeFreedBySkip = (
 export function nextRegularDueMs(task: SchedulableTask, afterMs: number, planner: SchedulePlanner): number | null {
   if (hasReachedMaxRuns(task)) return null;
   const { schedule } = task.definition;
-  for (let nextMs = planner.nextFireMs(schedule, afterMs); nextMs !== null; ) {
+  for (let nextMs = planner.nextFireMs(schedule, afterMs); nextMs !== null;) {
     const fireMs = nextMs;
     const span = task.sentEarly?.find(({ fromMs, throughMs }) => fromMs <= fireMs && fireMs <= throughMs);
     if (span === undefined && !isRepeatedFire(task, fireMs, planner)) return fireMs;

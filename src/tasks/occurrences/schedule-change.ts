@@ -240,7 +240,7 @@ function* listPending(
   );
   const expression = removeRestrictions(schedule);
   yield first;
-  for (let ms = planner.nextFireMs(expression, first.nominalMs); ms !== null && ms <= lastMs; ) {
+  for (let ms = planner.nextFireMs(expression, first.nominalMs); ms !== null && ms <= lastMs;) {
     if (!isConsumed(consumed, ms) && !isDropped(task, ms)) yield { nominalMs: ms, dueAtMs: ms + shiftMs };
     ms = planner.nextFireMs(expression, ms);
   }
@@ -286,7 +286,7 @@ function appendWaiting(
   const lastMs = carried.at(-1)?.dueAtMs;
   if (lastMs === undefined || schedule.kind === 'once' || schedule.within?.otherwise !== 'next_workday') return carried;
   const all = [...carried];
-  for (let dueAtMs = regularMs; dueAtMs !== null && all.length < CARRIED_OCCURRENCES_MAX; ) {
+  for (let dueAtMs = regularMs; dueAtMs !== null && all.length < CARRIED_OCCURRENCES_MAX;) {
     const nominalMs = planner.nominalMs(schedule, dueAtMs);
     if (nominalMs > lastMs || planner.offUntilMs(schedule, nominalMs) === null) break;
     all.push({ nominalMs, dueAtMs });

@@ -3,8 +3,7 @@ import type { ClusterHistoryResponse } from '../api/responses.ts';
 
 /** The debugger's URL fragment that selects a historical time range. */
 export type ReplayLink =
-  | { readonly about: 'time'; readonly fromMs: number; readonly toMs: number }
-  | { readonly about: 'nothing' };
+  { readonly about: 'time'; readonly fromMs: number; readonly toMs: number } | { readonly about: 'nothing' };
 
 /**
  * The replay window before an event. An election takes about a second, and the failed node was unresponsive for several

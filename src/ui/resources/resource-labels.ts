@@ -38,14 +38,7 @@ export interface TargetCondition {
 }
 
 type ConditionFields =
-  | 'target'
-  | 'state'
-  | 'outages'
-  | 'queued'
-  | 'queues'
-  | 'in_flight'
-  | 'requests'
-  | 'connected_since';
+  'target' | 'state' | 'outages' | 'queued' | 'queues' | 'in_flight' | 'requests' | 'connected_since';
 
 /** Summarizes a target's state. A target counts as up only if it has had requests, or a worker is connected. */
 export function describeCondition(usage: Pick<TargetUsageResponse, ConditionFields>): TargetCondition {

@@ -33,7 +33,7 @@ export function BackfillDialog({ client, rows, onQueued, onClose }: BackfillDial
     setRefusals([]);
     for (const row of rows.toReversed()) {
       const to = new Date(Date.parse(row.through) + 1).toISOString();
-      for (let from: string | null = row.from; from !== null && !closed.signal.aborted; ) {
+      for (let from: string | null = row.from; from !== null && !closed.signal.aborted;) {
         const body: string = JSON.stringify({ from, to, failed: sendsFailed || undefined, dry_run: isDryRun });
         const path = `v1/tasks/${row.task.id}/backfill`;
         // A repeated request omits due times that have run or are queued, unless it sends those that have failed.

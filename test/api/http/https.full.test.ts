@@ -134,7 +134,7 @@ test('a rejected certificate is read again when its mode changes', async (t) => 
   chmodSync(files.key, 0o000);
   pollThrice();
   const changedAt = () => statSync(files.key, { bigint: true }).ctimeNs;
-  for (const before = changedAt(); changedAt() === before; ) chmodSync(files.key, 0o600);
+  for (const before = changedAt(); changedAt() === before;) chmodSync(files.key, 0o600);
   pollThrice();
   assert.deepEqual(events, ['rejected', 'renewed']);
 });

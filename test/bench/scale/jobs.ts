@@ -47,7 +47,7 @@ export async function failJobs(node: NodeProcess, app: string, job: string, coun
 
 /** Resolves when the node has read almost nothing for a second. */
 export async function waitUntilQuiet(node: NodeProcess): Promise<void> {
-  for (let before = Number.NEGATIVE_INFINITY; readReadBytes(node) - before > QUIET_BYTES_MAX; ) {
+  for (let before = Number.NEGATIVE_INFINITY; readReadBytes(node) - before > QUIET_BYTES_MAX;) {
     before = readReadBytes(node);
     await sleep(QUIET_INTERVAL_MS);
   }

@@ -13,8 +13,7 @@ export interface ClientCommand {
 }
 
 type ServerArgs =
-  | readonly ['xcron', root: string, url: string]
-  | readonly ['bullmq' | 'graphile-worker', folder: string, port: string];
+  readonly ['xcron', root: string, url: string] | readonly ['bullmq' | 'graphile-worker', folder: string, port: string];
 
 export const startClientProcess = (
   cleanup: AsyncDisposableStack,

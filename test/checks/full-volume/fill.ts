@@ -21,7 +21,7 @@ async function runJobs(url: string): Promise<void> {
   await sendJson('POST', `${url}/v1/tasks/bulk`, { tasks });
   const poll = (fields: object) =>
     sendJson<{ jobs: { lease: string }[] }>('POST', `${url}/v1/receivers/shop/poll`, { id: randomUUID(), ...fields });
-  for (let taken = 0; taken < BATCH_SIZE; ) {
+  for (let taken = 0; taken < BATCH_SIZE;) {
     const { jobs } = await poll({ take: BATCH_SIZE, wait_ms: 1_000 });
     if (jobs.length === 0) return;
     await poll({ take: 0, wait_ms: 0, results: jobs.map(({ lease }) => ({ lease, status: 204 })) });

@@ -25,7 +25,7 @@ export async function startWorkload(url: string, work: 'jobs' | 'createTask', pa
 
   let isWorking = work === 'jobs';
   async function runWorker(): Promise<void> {
-    for (let results: object[] = []; isWorking; ) {
+    for (let results: object[] = []; isWorking;) {
       const { jobs } = await pollUntilAnswered(url, 'shop', { take: 50, wait_ms: 1_000, results });
       results = jobs.map(({ lease }) => ({ lease, status: 204, took_ms: 1 }));
       for (const { headers } of jobs) completed.add(headers['xcron-task-id']);

@@ -66,7 +66,7 @@ function startPoller(t: TestContext, concurrency: number, leaseMs = 30_000) {
     if (jobs.length > 0) respond(poll, { jobs, watched_by: node.nameWatcher() });
   }
   async function advance(ms: number, stepMs = STEP_MS): Promise<void> {
-    for (const untilMs = nowMs + ms; nowMs < untilMs; ) {
+    for (const untilMs = nowMs + ms; nowMs < untilMs;) {
       for (const poll of open.keys()) handOut(poll);
       await nextTurn();
       await nextTurn();

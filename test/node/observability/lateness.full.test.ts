@@ -24,7 +24,7 @@ async function start(t: TestContext, names?: string[]) {
   /** Runs jobs that take two seconds each, and returns how many attempts were measured as over a second late. */
   async function countLate(concurrency = JOBS): Promise<number> {
     const worker = { receiver: 'mail.shop', concurrency };
-    for (let left = JOBS, untilMs = clock.nowMs() + 120_000; left > 0; ) {
+    for (let left = JOBS, untilMs = clock.nowMs() + 120_000; left > 0;) {
       assert.ok(clock.nowMs() < untilMs, 'the jobs were not delivered');
       const { jobs } = await poll({ ...worker, take: concurrency, waitMs: 200 });
       for (const job of jobs)

@@ -122,7 +122,7 @@ test('a trace page is bounded by bytes, and the next page continues where it end
   const data = encodeEntry({ v: 1, atMs: 1, pairs: [] }).padEnd(50_000);
   for (let at = 0; at < 30; at += 1) run(propose(data));
   const recordNumbers: number[] = [];
-  for (let after = 0; ; ) {
+  for (let after = 0; ;) {
     const { lines, dropped } = tracer.readAfter(after, 1_000);
     assert.equal(dropped, 0);
     if (lines.length === 0) break;

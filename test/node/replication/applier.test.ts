@@ -59,7 +59,7 @@ function createReplay(
   const log = {
     read: (from: number, bytesMax: number) => {
       const page: Entry[] = [];
-      for (let bytes = 0; bytes < bytesMax && entries[from - 1 + page.length] !== undefined; ) {
+      for (let bytes = 0; bytes < bytesMax && entries[from - 1 + page.length] !== undefined;) {
         const entry = entries[from - 1 + page.length] as Entry;
         bytes += entry.data.length;
         page.push(entry);

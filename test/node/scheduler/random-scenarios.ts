@@ -275,7 +275,7 @@ export function listDueTimes(
   const { schedule } = world.state.task(taskId)?.definition ?? {};
   const times: number[] = [];
   if (schedule === undefined) return times;
-  for (let at = schedulePlanner.nextFireMs(schedule, fromMs - 1); at !== null && at <= throughMs; )
+  for (let at = schedulePlanner.nextFireMs(schedule, fromMs - 1); at !== null && at <= throughMs;)
     at = schedulePlanner.nextFireMs(schedule, times[times.push(at) - 1] as number);
   return times;
 }

@@ -21,7 +21,7 @@ async function start(t: TestContext, names = ['n1']) {
   /** Takes jobs without finishing any, until all slots are used or the time is up. */
   async function fill(slots: number, withinMs: number): Promise<PolledJob[]> {
     const jobs: PolledJob[] = [];
-    for (const untilMs = clock.nowMs() + withinMs; jobs.length < slots && clock.nowMs() < untilMs; )
+    for (const untilMs = clock.nowMs() + withinMs; jobs.length < slots && clock.nowMs() < untilMs;)
       jobs.push(...(await poll({ concurrency: slots, take: slots - jobs.length, waitMs: 100 })).jobs);
     return jobs;
   }

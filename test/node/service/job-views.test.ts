@@ -12,7 +12,7 @@ async function start(t: TestContext, names?: string[]) {
   const read = async (id: string, query = '') => (await request('GET', `/v1/jobs/${id}${query}`)).json;
   async function list(query: string): Promise<string[]> {
     const ids: string[] = [];
-    for (let cursor = ''; ; ) {
+    for (let cursor = ''; ;) {
       const { items, next_cursor } = (await request('GET', `/v1/jobs?${query}${cursor}`)).json;
       ids.push(...items.map(({ id }) => id));
       if (next_cursor === null) return ids;

@@ -87,7 +87,7 @@ test('lists of large jobs have short pages, and omit none', async (t) => {
   const job = { data: 'x'.repeat(700_000), options: { retry: { attempts: 1 } } };
   async function listPageSizes(path: string): Promise<number[]> {
     const sizes: number[] = [];
-    for (let cursor = ''; ; ) {
+    for (let cursor = ''; ;) {
       const { items, next_cursor: next } = (await request('GET', `${path}${cursor}`)).json;
       if (items.length > 0) sizes.push(items.length);
       if (next === null) return sizes;

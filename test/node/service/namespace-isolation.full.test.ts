@@ -70,7 +70,7 @@ async function register(served: ServedCluster, team: Team): Promise<void> {
 /** Reads all pages of a list and returns the number of items. */
 async function readAll(served: ServedCluster, team: Team, path: string): Promise<number> {
   let count = 0;
-  for (let cursor = ''; ; ) {
+  for (let cursor = ''; ;) {
     const response = await requestAs(served, team, 'GET', `${path}?limit=4${cursor}`);
     const page = jsonBodyOf(response) as { readonly items: readonly object[]; readonly next_cursor: string | null };
     count += page.items.length;

@@ -114,7 +114,7 @@ test('a read loads only the payloads that it shows', async (t) => {
     ['tasks?failing=true', failed],
   ] as const) {
     const ids: string[] = [];
-    for (let cursor: string | null = ''; cursor !== null; ) {
+    for (let cursor: string | null = ''; cursor !== null;) {
       const { items, next_cursor: next, loaded } = await read(`${path}${cursor}`);
       assert.equal(loaded, items.length, path);
       assert.ok(items.length <= 6, path);

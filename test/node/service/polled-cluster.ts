@@ -60,7 +60,7 @@ export async function startPolledCluster(t: TestContext, names = ['n1', 'n2', 'n
   const readRun = async (id: string) => (await request('GET', `/v1/tasks/${id}/executions`)).json.items.at(-1);
   /** Sends heartbeats for this long, and returns whether a response listed the lease in `stop`. */
   async function work({ lease }: PolledJob, forMs: number, waitMs = 1_000): Promise<boolean> {
-    for (const untilMs = clock.nowMs() + forMs; clock.nowMs() < untilMs; )
+    for (const untilMs = clock.nowMs() + forMs; clock.nowMs() < untilMs;)
       if ((await poll({ running: [lease], waitMs })).stop.includes(lease)) return true;
     return false;
   }

@@ -132,7 +132,7 @@ for (const rate of ['10/s', '6/m'])
     await take();
     await loseLeader();
     await poll({ lost: [lastId()] });
-    for (const untilMs = clock.nowMs() + 40_000; clock.nowMs() < untilMs; )
+    for (const untilMs = clock.nowMs() + 40_000; clock.nowMs() < untilMs;)
       await poll({ results: (await poll({ take: 3, waitMs: 5_000 })).jobs.map((job) => toResult(job)) });
     for (const id of ids) assert.equal((await readRun(id)).state, 'succeeded');
   });
@@ -141,7 +141,7 @@ test('a job whose next loss would count is not prefetched', async (t) => {
   const { create, poll, take, toResult, loseLeader, cluster } = await start(t, ['n1']);
   for (let count = 0; count < 30; count += 1) await create();
   for (let losses = 0; losses < 2; losses += 1) {
-    for (let left = 30; left > 0; ) left -= (await poll({ take: left, waitMs: 1_000 })).jobs.length;
+    for (let left = 30; left > 0;) left -= (await poll({ take: left, waitMs: 1_000 })).jobs.length;
     await loseLeader();
     await poll({ waitMs: 10_000 });
   }
@@ -155,7 +155,7 @@ test('a job that misses its poll while a rate limit starts does not wait for the
   assert.equal((await request('POST', '/v1/cluster/set-limit', { json: { name: 'api', rate: '1/h' } })).status, 200);
   for (let count = 0; count < 2; count += 1) await create({ delivery: 'at_most_once', limit: 'api' });
   let received = 0;
-  for (const untilMs = clock.nowMs() + 70_000; clock.nowMs() < untilMs; )
+  for (const untilMs = clock.nowMs() + 70_000; clock.nowMs() < untilMs;)
     received += (await poll({ take: 1, waitMs: 5_000 })).jobs.length;
   assert.equal(received, 1);
 });

@@ -216,6 +216,6 @@ test('no more jobs are claimed for a poll than fit into its response', async (t)
   const callback = { url: 'xcron://mail/send', body: 'x'.repeat(60_000) };
   const ids = [];
   for (let count = 0; count < 9; count += 1) ids.push(await create({ timeout: '30s', callback }));
-  for (let left = ids.length; left > 0; ) left -= (await poll({ take: 9, waitMs: 1_000 })).jobs.length;
+  for (let left = ids.length; left > 0;) left -= (await poll({ take: 9, waitMs: 1_000 })).jobs.length;
   for (const id of ids) assert.equal((await readRun(id)).attempts.length, 1);
 });

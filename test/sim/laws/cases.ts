@@ -40,8 +40,7 @@ export interface Case {
 }
 
 export type Verdict =
-  | { readonly kind: 'holds' | 'excused' | 'too expensive' }
-  | { readonly kind: 'broken'; readonly message: string };
+  { readonly kind: 'holds' | 'excused' | 'too expensive' } | { readonly kind: 'broken'; readonly message: string };
 
 export function narrowCase(given: Case): Case {
   const { narrow }: Law = LAWS[given.law];

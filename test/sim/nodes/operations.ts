@@ -49,7 +49,7 @@ export function planOperations(random: Random, nodes: number, untilMs: number): 
   const kinds = KINDS.filter(() => random.chance(KIND_CHANCE));
   const meanIntervalMs = random.between(INTERVAL_MS_MIN, INTERVAL_MS_MAX);
   if (kinds.length === 0 || !random.chance(OPERATED_CHANCE)) return operations;
-  for (let atMs = INTERVAL_MS_MIN; ; ) {
+  for (let atMs = INTERVAL_MS_MIN; ;) {
     atMs += -Math.log(1 - random.next()) * meanIntervalMs;
     if (atMs > untilMs) return operations;
     const at = { atMs: Math.round(atMs), forMs: Math.round(random.between(DURATION_MS_MIN, DURATION_MS_MAX)) };

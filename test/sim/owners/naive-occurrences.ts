@@ -168,7 +168,7 @@ function createIntervalSeries(definition: Definition, anchorMs: number): Series 
 /** Steps back from a removed `starts_at` to the last time on its interval that has passed, and that the clock has shown. */
 export function findAnchorBeforeMs(definition: Definition, startsAtMs: number, nowMs: number): number {
   const timezone = isExactInterval(definition) ? 'UTC' : definition.timezone;
-  for (let localMs = toLocalMs(timezone, startsAtMs); ; ) {
+  for (let localMs = toLocalMs(timezone, startsAtMs); ;) {
     localMs -= parseDurationMs(definition.schedule.slice('@every '.length));
     const atMs = toInstantMs(timezone, localMs);
     if (atMs <= nowMs && toLocalMs(timezone, atMs) === localMs) return atMs;

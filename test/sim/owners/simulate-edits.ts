@@ -290,7 +290,7 @@ class EditSimulation {
 
   async #checkMissed({ model, taskId }: Owner): Promise<void> {
     const items: MissedJson[] = [];
-    for (let cursor: string | null = ''; cursor !== null; ) {
+    for (let cursor: string | null = ''; cursor !== null;) {
       const page: MissedPage | null = await this.#cluster.request(
         'GET',
         `/v1/missed?limit=100${cursor && `&cursor=${cursor}`}`,

@@ -70,7 +70,7 @@ describe('snapshot installation crash safety (§7)', () => {
     for (let index = 1; index <= LOCAL_INDEX; index += 1)
       await applyToProjection(node.projection, index, bulkEntry(index));
     await node.projection.flush();
-    for (let offset = 0; offset < copy.bytes; ) {
+    for (let offset = 0; offset < copy.bytes;) {
       const chunk = await leader.snapshots.read(copy.snapshotId, offset, 256 * 1024);
       assert.ok(chunk !== null);
       offset = await node.snapshots.write(header, offset, toSnapshotChunk(chunk.data));

@@ -75,7 +75,7 @@ test('the stored form of creations and updates is that of the previous release',
     limits: { mail: {} },
     featureLevel: OLDEST_RUNNING_LEVEL,
   };
-  for (let createdCount = 0; createdCount < DRAFT_COUNT; ) {
+  for (let createdCount = 0; createdCount < DRAFT_COUNT;) {
     const state = new InMemoryEntities();
     const store = (decision: LogDecision, atMs: number) => {
       const text = joinEncodedDecisions(OLDEST_RUNNING_LEVEL, atMs, [encodeDecision(decision)]);

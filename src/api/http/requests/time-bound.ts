@@ -4,8 +4,7 @@ import { parseTimestamp } from '../../../schedule/instant.ts';
 
 /** The start or end of a time range in the past. A date becomes an instant only once its time zone is known. */
 export type TimeBound =
-  | { readonly kind: 'instant'; readonly atMs: number }
-  | { readonly kind: 'date'; readonly day: number };
+  { readonly kind: 'instant'; readonly atMs: number } | { readonly kind: 'date'; readonly day: number };
 
 export const TIME_BOUND_CHARS_MAX = 40;
 export const INVALID_TIME_BOUND_MESSAGE =

@@ -28,7 +28,7 @@ export function createHistoryEstimator(source: HistorySource, clock: Pick<Clock,
 
 async function sampleHistory(source: HistorySource): Promise<HistorySize> {
   const history = { bytes: 0, tasks: 0 };
-  for (let after: TaskId | null = null; ; ) {
+  for (let after: TaskId | null = null; ;) {
     const { count, taskIds } = await source.sampleFinishedJobs(after, PAGE_TASKS, SAMPLED_TASKS);
     const sizes = await source.measureTasks(taskIds);
     for (const bytes of sizes) history.bytes += ((bytes + TASK_OVERHEAD_BYTES) * count) / sizes.length;

@@ -75,7 +75,7 @@ async function selectExcess(
 /** The index is ordered by retention before age, so this merges the oldest tasks of each retention. */
 async function listOldest(projection: Projection, beforeMs: number): Promise<readonly FinishedJob[]> {
   let oldest: readonly FinishedJob[] = [];
-  for (let after: FinishedJob | null = null; ; ) {
+  for (let after: FinishedJob | null = null; ;) {
     const page: readonly FinishedJob[] = await projection.listFinishedJobs(after, TASKS_PER_MEASUREMENT_MAX);
     oldest = [...oldest, ...page.filter(({ finishedAtMs }) => finishedAtMs < beforeMs)]
       .sort((a, b) => a.finishedAtMs - b.finishedAtMs)

@@ -29,7 +29,7 @@ export class LinkTracker {
   async load(signal: AbortSignal): Promise<void> {
     const inheriting: TaskId[] = [];
     let after: TaskId | null = null;
-    for (let hasMore = this.#projection.entities.meta().hasLinks === true; hasMore && !signal.aborted; ) {
+    for (let hasMore = this.#projection.entities.meta().hasLinks === true; hasMore && !signal.aborted;) {
       const page = await this.#projection.listTaskSummaries({ upstream: '' }, after, UPSTREAM_CHECK_BATCH_SIZE, signal);
       for (const { taskId, definition, state, awaitingRuns } of page) {
         if (state === 'cancelled' || this.#newerThanList?.has(taskId)) continue;

@@ -25,11 +25,7 @@ interface EventFeedOptions extends EntryEventCacheOptions {
 }
 
 export type SubscribeRefusal =
-  | EventIdErrorCode
-  | 'too_many_subscribers'
-  | 'too_many_in_all_namespaces'
-  | 'starting'
-  | 'stopping';
+  EventIdErrorCode | 'too_many_subscribers' | 'too_many_in_all_namespaces' | 'starting' | 'stopping';
 
 /** Where a subscription starts: after the event with this id, at the oldest retained event, or now. */
 export type EventStartPosition = { readonly id: string } | 'oldest' | 'now';

@@ -31,8 +31,7 @@ interface EntryHeader {
 }
 
 type EventPayload =
-  | PublishedEvent
-  | { readonly type: 'TermStarted' | 'MembersChanged'; readonly details: EventDetails };
+  PublishedEvent | { readonly type: 'TermStarted' | 'MembersChanged'; readonly details: EventDetails };
 
 /** An event as subscribers see it. Its JSON text is built lazily and shared by all subscribers. */
 export class FeedEvent {

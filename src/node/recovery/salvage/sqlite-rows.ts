@@ -75,7 +75,7 @@ function parseRecord(payload: Buffer): readonly SqliteValue[] | undefined {
   if (header === undefined || header.value > payload.length) return undefined;
   const values: SqliteValue[] = [];
   let at = Number(header.value);
-  for (let next = header.end; next < Number(header.value); ) {
+  for (let next = header.end; next < Number(header.value);) {
     const type = readVarint(payload, next);
     if (type === undefined) return undefined;
     next = type.end;

@@ -386,7 +386,7 @@ function createReaders(database: Database.Database): StateReaders {
     .raw();
   return {
     *tasks() {
-      for (let after = 0n; ; ) {
+      for (let after = 0n; ;) {
         const rows = next.all(after, TASK_BATCH_SIZE);
         const last = rows.at(-1);
         if (last === undefined) return;

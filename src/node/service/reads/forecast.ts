@@ -90,7 +90,7 @@ export async function computeForecast(
   }
   const lastMs = after?.dueAtMs ?? fromMs;
   count(lastMs, -tasksAtLastInstant);
-  for (let afterMs: number | null = lastMs - 1; afterMs !== null; ) {
+  for (let afterMs: number | null = lastMs - 1; afterMs !== null;) {
     signal?.throwIfAborted();
     const page: ProjectionPage<DueCountByMinute, number> = await projection.dueMinutes(afterMs, untilMs - 1);
     for (const { atMs, tasks } of page.rows) count(atMs, tasks);

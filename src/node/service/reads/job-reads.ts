@@ -129,7 +129,7 @@ async function countRuns<Row extends RunRef>(
 ): Promise<RunCounts> {
   await projection.flush();
   const byUrl = new Map<string, number>();
-  for (let after: Row | null = null, scanned = 0; ; ) {
+  for (let after: Row | null = null, scanned = 0; ;) {
     const page = await list(after, RUN_PAGE_SIZE);
     for (const { target, runs } of await projection.countRunsByTarget(page)) {
       const url = jobTypeUrlOf(target);

@@ -76,7 +76,7 @@ async function findCandidates(
   const compare = getExecutionComparator(filter);
   let candidates: readonly ExecutionPosition[] = [];
   let after: RunRef | null = null;
-  for (let scanned = 0; scanned < NAMED_RUNS_SCAN_MAX; ) {
+  for (let scanned = 0; scanned < NAMED_RUNS_SCAN_MAX;) {
     signal?.throwIfAborted();
     // Runs that are older than a full set of candidates need not leave the projection worker.
     const fromMs = candidates[CANDIDATES_MAX - 1]?.scheduledAtMs ?? filter.fromMs;

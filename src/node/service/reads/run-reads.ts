@@ -40,7 +40,7 @@ export const RUN_READS = {
       const nowMs = clock.nowMs();
       if ((await projection.readTaskSummary(taskId)) === undefined) return undefined;
       const visible: Execution[] = [];
-      for (let cursor = after; ; ) {
+      for (let cursor = after; ;) {
         const page = await projection.listExecutions(taskId, cursor, limit);
         visible.push(...page.filter((execution) => withPreclaimed ?? isVisibleToClients(execution, nowMs)));
         if (page.length < limit || visible.length >= limit) return visible.slice(0, limit);

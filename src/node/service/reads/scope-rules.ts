@@ -74,7 +74,7 @@ export async function fillPage<Position, Params extends PageParams<Position>, It
   const { after, limit } = params;
   const found: Item[] = [];
   let scanned = 0;
-  for (let from = after; ; ) {
+  for (let from = after; ;) {
     const page = await query({ ...params, after: from, limit: Math.max(limit, SCAN_BATCH_SIZE) });
     found.push(...page.rows.filter(({ task }) => isInScope(task, scope)));
     scanned += page.rows.length;

@@ -110,7 +110,7 @@ export class ExecutionIndex {
       .prepare<unknown[], bigint[]>(`SELECT ${key} ${range} LIMIT 1 OFFSET ${INDEX_BACKFILL_STEP_ROWS - 1}`)
       .raw()
       .safeIntegers();
-    for (let after: bigint[] | undefined = primaryKey.map(() => -(2n ** 63n)); after !== undefined; ) {
+    for (let after: bigint[] | undefined = primaryKey.map(() => -(2n ** 63n)); after !== undefined;) {
       copy.run(...after);
       after = selectLast.get(...after);
       yield;

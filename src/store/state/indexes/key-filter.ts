@@ -63,7 +63,7 @@ export class KeyFilter {
     const filter = new BloomFilter(Math.min(KEY_FILTER_BYTES_MAX, BLOOM_BYTES_PER_KEY * capacity));
     const next: Generation = { filter, capacity, scanned: 0, written: 0 };
     this.#next = next;
-    for (let after: string | null | undefined = null; after !== undefined; ) {
+    for (let after: string | null | undefined = null; after !== undefined;) {
       const keys: readonly string[] | null = await this.#scan(after).catch(() => null);
       // A scan fails if the file is closed or corrupt. Lookups still work, and the repair of the file resets the filter.
       if (keys === null || this.#next !== next) return;

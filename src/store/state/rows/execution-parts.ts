@@ -118,7 +118,7 @@ export class ExecutionParts {
       .raw()
       .safeIntegers();
     const update = this.#database.prepare('UPDATE executions SET document = ? WHERE task_id = ? AND run = ?');
-    for (let after: readonly [bigint, bigint, ...unknown[]] = [0n, 0n]; ; ) {
+    for (let after: readonly [bigint, bigint, ...unknown[]] = [0n, 0n]; ;) {
       const rows: Row[] = [];
       let characters = 0;
       for (const row of select.iterate(after[0], after[1])) {

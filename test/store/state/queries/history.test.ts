@@ -87,7 +87,7 @@ test('queued and failed work is found in one step beside a long history', async 
     file.exec(`UPDATE meta SET value = '1' WHERE name = '${FAILED_TASKS.marker}'; DELETE FROM failed_tasks;
       DELETE FROM executions WHERE state = 'failed'`);
     check({ state: 'completed', skipsSucceeded: true, needsOnly: 'failed' }, [failed], 2 * HISTORY);
-    for (const index = new ListedTaskIndex(file, FAILED_TASKS); !index.isComplete; ) index.continueBackfill();
+    for (const index = new ListedTaskIndex(file, FAILED_TASKS); !index.isComplete;) index.continueBackfill();
     check({ needsOnly: 'failed' }, [failed]);
   });
 });

@@ -293,7 +293,7 @@ async function waitForContact(
 ): Promise<OperationOutcome> {
   if (outcome.outcome !== 'done') return outcome;
   const member = memberId(nodeId as NodeId, instance as InstanceId);
-  for (const untilMs = clock.monotonicMs() + NEW_MEMBER_CONTACT_TIMEOUT_MS; ; ) {
+  for (const untilMs = clock.monotonicMs() + NEW_MEMBER_CONTACT_TIMEOUT_MS; ;) {
     const progress = replica.isLeading ? replica.core.leading?.peers.get(member) : undefined;
     if (progress === undefined || progress.hasResponded) return outcome;
     if (clock.monotonicMs() >= untilMs) return { ...outcome, warning: formatNoContactWarning(nodeId) };

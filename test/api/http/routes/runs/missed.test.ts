@@ -25,7 +25,7 @@ test('/v1/missed lists missed due times with their tasks, newest first, with pag
     ids.push(id);
   }
   const listed: { task: { id: string; name: string }; at: string; from: string; through: string }[] = [];
-  for (let cursor: string | null = ''; cursor !== null; ) {
+  for (let cursor: string | null = ''; cursor !== null;) {
     const response = await server.inject('GET', `/v1/missed?limit=2${cursor === '' ? '' : `&cursor=${cursor}`}`);
     assert.ok(conforms.Check(response.json), response.text);
     const page = response.json as { items: typeof listed; next_cursor: string | null };

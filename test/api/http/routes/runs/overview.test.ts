@@ -44,7 +44,7 @@ interface Page {
 
 async function listNames(server: TestServer, query: string): Promise<readonly string[]> {
   const found: string[] = [];
-  for (let cursor = ''; ; ) {
+  for (let cursor = ''; ;) {
     const page: Page = await read(server, `/v1/tasks?${query}${cursor}`);
     found.push(...page.items.map(({ name }) => name));
     if (page.next_cursor === null) return found;
