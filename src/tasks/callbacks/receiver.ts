@@ -60,9 +60,9 @@ export interface CallbackOwner {
  */
 export function resolveCallbackUrl({ namespace, tags, urlSetting, callback: { url } }: CallbackOwner): string {
   if (url.startsWith(MAIL_SCHEME)) return `${MAIL_TARGET}/`;
-  if (!isReceiverUrl(url) && urlSetting !== undefined) return `${URL.parse(url)?.origin}/*/on-${urlSetting}-url`;
-  if (!isReceiverUrl(url)) return tags?.includes(NOTIFICATION_TAG) ? `${URL.parse(url)?.origin}/*` : url;
-  return namespace == null
+  if (urlSetting !== undefined && !isReceiverUrl(url)) return `${URL.parse(url)?.origin}/*/on-${urlSetting}-url`;
+  if (tags?.includes(NOTIFICATION_TAG) && !isReceiverUrl(url)) return `${URL.parse(url)?.origin}/*`;
+  return namespace == null || !isReceiverUrl(url)
     ? url
     : url.replace(NAME, (_, name: string) => formatReceiverUrl(qualifyReceiverName(namespace, name)));
 }
