@@ -42,7 +42,11 @@ async function startShop(t: TestContext, crontab: string) {
   setDump('echo dump >> "$3"');
   writeFileSync(join(directory, 'crontab'), `CRON_TZ=${zone}\n${crontab}`);
   const environment = { PATH: `${directory}:${process.env.PATH}`, HOME: directory };
+  const listWorkers = async (): Promise<string[]> =>
+    (await (await fetch(`${node.url}/v1/workers`)).json()).items.map(({ id }) => id);
+  /** Resolves once the runner has registered its lines and polled, because the clock would not wait for it. */
   const startRunner = async () => {
+    const earlier = await listWorkers();
     const runner = spawnCli(t, ['cron', './crontab', '--server', node.url, '--app', 'cron'], {
       directory,
       environment,
@@ -53,6 +57,7 @@ async function startShop(t: TestContext, crontab: string) {
       async () => (await Array.fromAsync(node.client.list({ tag: 'cron:cron' }))).length === count,
       runner.err,
     );
+    await until(async () => (await listWorkers()).some((id) => !earlier.includes(id)), runner.err);
     return runner;
   };
   const xcron = async (command: string): Promise<void> => {
@@ -105,12 +110,14 @@ test("the guide's backfill repairs three failed nights, each with its date", asy
 });
 
 test("the guide's backfill repairs three nights without a runner", async (t) => {
-  const { clock, startRunner, xcron, assertNights } = await startShop(t, DUMP);
+  const { clock, client, startRunner, xcron, assertNights } = await startShop(t, DUMP);
   const runner = await startRunner();
   runner.kill('SIGTERM');
   await runner.exited;
   await clock.advance('72h');
-  await startRunner();
+  const next = await startRunner();
+  // The nights are overdue, not missed, until the node has seen a runner.
+  await until(async () => (await client.executions({ key: 'cron:dump' }).next()).value?.state === 'failed', next.err);
   await xcron(REPAIR);
   await assertNights('shop');
 });
