@@ -9,6 +9,7 @@ import {
   createZstdDecompress,
   type Zlib,
 } from 'node:zlib';
+import { splitZstdFrames } from './zstd-frames.ts';
 
 /** The limit for compressed data, including the output of an outer coding, unless more is to be decoded. */
 export const COMPRESSED_BYTES_MAX = 65_536;
@@ -67,7 +68,9 @@ export async function decompress(
   let body = received;
   for (const [at, createDecoder] of decoders.entries()) {
     const outputBytesMax = at === decoders.length - 1 ? bytesMax : Math.max(bytesMax, COMPRESSED_BYTES_MAX);
-    const decode = (): Promise<BodyBytes> => decodePrefix(createDecoder(body.bytes), body.bytes, outputBytesMax);
+    const frames = codings[at] === 'zstd' ? splitZstdFrames(body.bytes) : [body.bytes];
+    const decode = (): Promise<BodyBytes> =>
+      decodePrefix(createDecoder(body.bytes), body.bytes, frames, outputBytesMax);
     const { bytes, extent } = await (codings[at] === 'br' || codings[at] === 'zstd' ? decodeInTurn(decode) : decode());
     // A proxy may have decoded the body and kept the header.
     if (extent === 'damaged' && bytes.length === 0 && isPlainText(received.bytes)) return received;
@@ -76,8 +79,16 @@ export async function decompress(
   return body;
 }
 
-/** Stops the decoder once it has produced more than `bytesMax`, so a decompression bomb costs no more than its window. */
-function decodePrefix(decoder: Transform & Zlib, input: Buffer, bytesMax: number): Promise<BodyBytes> {
+/**
+ * Stops the decoder once it has produced more than `bytesMax`, so a decompression bomb costs no more than its window.
+ * `frames` are the parts of the input, or null if it is known to be damaged.
+ */
+function decodePrefix(
+  decoder: Transform & Zlib,
+  input: Buffer,
+  frames: readonly Buffer[] | null,
+  bytesMax: number,
+): Promise<BodyBytes> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   return new Promise((resolve) => {
@@ -92,7 +103,8 @@ function decodePrefix(decoder: Transform & Zlib, input: Buffer, bytesMax: number
     });
     decoder.on('error', () => finish('damaged'));
     // A decoder ignores what follows its stream, which may be an error message.
-    decoder.on('end', () => finish(decoder.bytesWritten === input.length ? 'whole' : 'damaged'));
-    decoder.end(input);
+    decoder.on('end', () => finish(frames !== null && decoder.bytesWritten === input.length ? 'whole' : 'damaged'));
+    for (const frame of frames ?? [input]) decoder.write(frame);
+    decoder.end();
   });
 }
