@@ -46,7 +46,7 @@ test('task list prefixes names with their namespace only when no namespace is se
   await run(['task', 'create', '--key', 'a', ...TASK_OPTIONS]);
   await run(['task', 'create', '--name', 'weekly report', ...TASK_OPTIONS, ...MAIL]);
   const all = await run(['task', 'list']);
-  assert.match(all.out, / {2}key:a .*\n.* {2}mail\/weekly report /);
+  assert.match(all.out, / {2}a .*\n.* {2}mail\/weekly report /);
   assert.match((await run(['task', 'list', ...MAIL])).out, / {2}weekly report /);
 });
 

@@ -1,4 +1,5 @@
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
+import { formatTaskLabel, type LabelledTask } from '../../tasks/task-label.ts';
 import type { ReceivedFrom, ReceivedItem } from './received.ts';
 
 export type ReceivedTask = ReceivedFrom<'readTask'>;
@@ -16,14 +17,11 @@ export const qualifyName = (
   selectedNamespace: string | null,
 ): string => (namespace && selectedNamespace === null ? `${namespace}/${name}` : name);
 
-/** Names a task by its key, or else by its id and name. */
-export function formatTaskReference(
-  task: Pick<ReceivedTask, 'id' | 'namespace' | 'key' | 'name'> | undefined,
-  selectedNamespace: string | null,
-): string {
-  const { id = '', namespace, key, name } = task ?? {};
-  const reference = key ? `key:${key}` : `${id} ${name ?? ''}`.trimEnd();
-  return escapeControlCharacters(qualifyName(reference, namespace, selectedNamespace));
+/** Names a task where no column has its ID. The ID is added unless the label is the key, because names can repeat. */
+export function formatTaskReference(task: LabelledTask | undefined, selectedNamespace: string | null): string {
+  const label = formatTaskLabel({ ...task, namespace: null });
+  const reference = label === task?.key || label === task?.id ? label : `${task?.id} ${label}`;
+  return escapeControlCharacters(qualifyName(reference, task?.namespace, selectedNamespace));
 }
 
 /** Formats the progress of an open attempt, or the HTTP status with an excerpt, or the error if there was no response. */

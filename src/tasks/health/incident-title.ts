@@ -1,5 +1,6 @@
 import { formatTarget } from '../callbacks/target-filter.ts';
 import { describeAttemptError } from '../runs/attempt-errors.ts';
+import { formatTaskLabel, type LabelledTask } from '../task-label.ts';
 import { describeBlockCause, describeMissingUpstream } from '../upstream/upstream.ts';
 import type { CauseKind } from './health-states.ts';
 
@@ -17,12 +18,7 @@ interface ReportedIncident {
   readonly upstream?: string;
   readonly missing_upstream?: string;
   readonly task_count: number;
-  readonly tasks: readonly {
-    readonly id: string;
-    readonly namespace?: string | null;
-    readonly key: string | null;
-    readonly name: string | null;
-  }[];
+  readonly tasks: readonly LabelledTask[];
 }
 
 /** Names the cause of an incident, for the dashboard and the CLI. The result contains users' text, unescaped. */
@@ -76,7 +72,5 @@ function describeFailure({ cause, job, error_type, interrupted }: ReportedIncide
 }
 
 function describeTasks({ task_count, tasks: [first] }: ReportedIncident): string {
-  if (task_count > 1 || first === undefined) return `${task_count} tasks`;
-  const { id, namespace, key, name } = first;
-  return `${namespace == null ? '' : `${namespace}/`}${name ?? key ?? id}`;
+  return task_count > 1 || first === undefined ? `${task_count} tasks` : formatTaskLabel(first);
 }

@@ -1,24 +1,4 @@
-import { maskUrl } from '../../tasks/retries/outage.ts';
-
-export interface LabelledTask {
-  readonly id: string;
-  /** Null if the task has no namespace. */
-  readonly namespace?: string | null;
-  readonly key: string | null;
-  readonly name: string | null;
-  /** A complete task has a callback, and a reference to a task may have a route. */
-  readonly callback?: { readonly url: string };
-  readonly route?: string;
-}
-
-/**
- * Returns a task's display name, falling back to its key and then its route, because applications often create tasks
- * without a name. The namespace is prefixed, because names and keys can repeat across namespaces.
- */
-export function formatTaskLabel({ id, namespace, key, name, callback, route }: LabelledTask): string {
-  const label = name ?? key ?? (callback === undefined ? route : maskUrl(callback.url)) ?? id;
-  return namespace == null ? label : `${namespace}/${label}`;
-}
+export { formatTaskLabel, type LabelledTask } from '../../tasks/task-label.ts';
 
 /** Matches bidi control characters and letters of right-to-left scripts (Unicode Standard Annex #9). */
 const RTL_OR_BIDI_CONTROL =

@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { formatTaskReference } from '../../src/cli/client/task-responses.ts';
+import { formatTaskLabel } from '../../src/tasks/task-label.ts';
+
+const DIGEST = { id: '7', name: 'shop:digest', key: 'shop:digest:acme' };
+
+test('a schedule whose key extends its name is labelled by the key, as a task and as a reference', () => {
+  for (const schedule of ['0 9 * * *', '@every 5m', '@manual', '0 0 9 * * *'])
+    assert.equal(formatTaskLabel({ ...DIGEST, schedule }), 'shop:digest:acme');
+  assert.equal(formatTaskLabel({ ...DIGEST, recurring: true, namespace: 'eu' }), 'eu/shop:digest:acme');
+  assert.equal(formatTaskLabel({ ...DIGEST, recurring: true, key: 'shop:digests' }), 'shop:digest');
+});
+
+test('a one-time job is labelled by its type', () => {
+  for (const schedule of ['2031-01-01T00:00:00Z', '1924992000', '1924992000000', undefined])
+    assert.equal(formatTaskLabel({ ...DIGEST, schedule }), 'shop:digest');
+});
+
+test('the command line adds the ID to a label that is not the key', () => {
+  assert.equal(formatTaskReference({ ...DIGEST, recurring: true, namespace: 'eu' }, null), 'eu/shop:digest:acme');
+  assert.equal(formatTaskReference({ ...DIGEST, namespace: 'eu' }, 'eu'), '7 shop:digest');
+  assert.equal(formatTaskReference({ id: '7', route: 'https://shop.example/a' }, null), '7 https://shop.example/a');
+  assert.equal(formatTaskReference({ id: '7' }, null), '7');
+});
