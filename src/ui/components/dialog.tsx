@@ -5,6 +5,8 @@ import { recoverFocus } from './focus.ts';
 export interface DialogProps {
   readonly title: string;
   readonly onClose: () => void;
+  /** Set while the dialog must stay open. Escape and navigation then call this instead. */
+  readonly onStop?: (() => void) | undefined;
   readonly children: ComponentChildren;
 }
 
@@ -12,7 +14,7 @@ export interface DialogProps {
  * A modal built on the native dialog element, which traps the focus, closes on Escape, and restores the focus
  * afterwards.
  */
-export function Dialog({ title, onClose, children }: DialogProps) {
+export function Dialog({ title, onClose, onStop, children }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
   // Opens before the next paint, because the user may press Escape right away.
@@ -24,8 +26,12 @@ export function Dialog({ title, onClose, children }: DialogProps) {
       recoverFocus();
     };
   }, []);
+  const onCancel = (event: Event): void => {
+    if (onStop !== undefined) event.preventDefault();
+    onStop?.();
+  };
   return (
-    <dialog ref={element} class="dialog" aria-labelledby={id} onClose={onClose}>
+    <dialog ref={element} class="dialog" aria-labelledby={id} onCancel={onCancel} onClose={onClose}>
       <div class="dialog-body">
         <h2 id={id}>{title}</h2>
         {children}
@@ -34,14 +40,17 @@ export function Dialog({ title, onClose, children }: DialogProps) {
   );
 }
 
-/** Opens a dialog that outlives its opener, such as a row that the dialog's action removes. Navigation closes it. */
+/** Opens a dialog that outlives its opener, such as a row that the dialog's action removes. Navigation cancels it. */
 export function openDialog(build: (close: () => void) => ComponentChildren): void {
   const host = document.body.appendChild(document.createElement('div'));
   const close = (): void => {
-    removeEventListener('hashchange', close);
+    removeEventListener('hashchange', cancel);
     render(null, host);
     host.remove();
   };
-  addEventListener('hashchange', close);
+  const cancel = (): void => {
+    if (host.querySelector('dialog')?.dispatchEvent(new Event('cancel', { cancelable: true }))) close();
+  };
+  addEventListener('hashchange', cancel);
   render(build(close), host);
 }

@@ -3,8 +3,8 @@ import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.
 import type { RequestProblem } from '../api/problem.ts';
 import type { BulkResponse, JobTypeResponse, ResponseOf } from '../api/responses.ts';
 import { ProblemAlert } from '../components/alert.tsx';
+import { BatchDialog, useBatchAction } from '../components/batch-dialog.tsx';
 import { Button } from '../components/button.tsx';
-import { Dialog } from '../components/dialog.tsx';
 import { scopePath } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
 
@@ -19,17 +19,16 @@ const formatJobs = (count: number): string => pluralize(count, 'job', 'jobs');
 
 /** Counts the jobs of a type that have not started, and cancels them after confirmation. */
 export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDone, onClose }: CancelQueuedProps) {
-  const [filter, setFilter] = useState<object>({});
-  const [closed] = useState(() => new AbortController());
-  const [progress, setProgress] = useState({ isDryRun: true, isBusy: true, count: 0, failed: 0 });
+  // Null until the jobs are counted.
+  const [filter, setFilter] = useState<object | null>(null);
+  const action = useBatchAction();
+  const [{ count, failed }, setCounts] = useState({ count: 0, failed: 0 });
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   async function send(isDryRun: boolean, filter: object): Promise<void> {
     const path = scopePath(namespace ?? '', 'v1/tasks/bulk/cancel');
-    let count = 0;
-    let failed = 0;
+    setCounts({ count: 0, failed: 0 });
     let cursor: string | null = null;
     do {
-      setProgress({ isDryRun, isBusy: true, count, failed });
       const body: string = JSON.stringify({
         filter,
         cursor,
@@ -40,11 +39,13 @@ export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDo
         setProblem(result.problem);
         break;
       }
-      count += isDryRun ? result.value.matched : result.value.done;
-      failed += result.value.failed.length + (result.value.refused?.length ?? 0);
-      cursor = result.value.next_cursor;
-    } while (cursor !== null && !closed.signal.aborted);
-    setProgress({ isDryRun, isBusy: false, count, failed });
+      const batch = result.value;
+      setCounts((sum) => ({
+        count: sum.count + (isDryRun ? batch.matched : batch.done),
+        failed: sum.failed + batch.failed.length + (batch.refused?.length ?? 0),
+      }));
+      cursor = batch.next_cursor;
+    } while (cursor !== null && action.mayContinue());
     if (!isDryRun) onDone();
   }
   /** Later jobs are not counted, so they are not cancelled. The bound comes from the node, whose clock may differ. */
@@ -54,34 +55,36 @@ export function CancelQueuedDialog({ client, type: { namespace, app, job }, onDo
     if (!newest.ok) return setProblem(newest.problem);
     const createdTo = new Date((Date.parse(newest.value.items[0]?.created_at ?? '') || 0) + 1).toISOString();
     const counted = { app, job, queued: true, created_to: createdTo };
-    setFilter(counted);
     await send(true, counted);
+    setFilter(counted);
   }
-  useEffect(() => {
-    void countQueued();
-    return () => closed.abort();
-  }, []);
-  const { isDryRun, isBusy, count, failed } = progress;
-  const outcome = isDryRun ? pluralize(count, 'job is waiting', 'jobs are waiting') : `${formatJobs(count)} cancelled`;
-  const canConfirm = isDryRun && !isBusy && problem === null && count > 0;
+  useEffect(() => void countQueued(), []);
+  const isAsking = action.state === 'asking' && problem === null;
+  const canConfirm = isAsking && filter !== null && count > 0;
+  const confirmButton = canConfirm && (
+    <Button kind="danger" onClick={() => action.start(() => send(false, filter))}>
+      Cancel {formatJobs(count)}
+    </Button>
+  );
   return (
-    <Dialog title={`Cancel queued jobs of ${namespace === null ? '' : `${namespace}/`}${app}:${job}`} onClose={onClose}>
+    <BatchDialog
+      title={`Cancel queued jobs of ${namespace === null ? '' : `${namespace}/`}${app}:${job}`}
+      action={action}
+      progress={`${formatJobs(count)} cancelled`}
+      confirmButton={confirmButton}
+      cancelLabel="Close"
+      onClose={onClose}
+    >
       <ProblemAlert problem={problem} />
-      <p class="strong" role="status" hidden={isDryRun && problem !== null}>
-        {isDryRun && isBusy ? 'Counting …' : `${outcome}${isBusy ? ' so far' : ''}.`}
-        {failed === 0 ? '' : ` ${formatJobs(failed)} could not be cancelled.`}
-      </p>
+      {isAsking ? (
+        <p class="strong" role="status">
+          {filter === null ? 'Counting …' : `${pluralize(count, 'job is waiting', 'jobs are waiting')}.`}
+        </p>
+      ) : null}
+      {failed === 0 ? null : <p>{formatJobs(failed)} could not be cancelled.</p>}
       {canConfirm ? (
         <p>This includes delayed jobs and pending retries, but not running jobs or schedules. It cannot be undone.</p>
       ) : null}
-      <div class="buttons">
-        <Button onClick={onClose}>{isBusy && !isDryRun ? 'Stop' : 'Close'}</Button>
-        {canConfirm ? (
-          <Button kind="danger" onClick={() => void send(false, filter)}>
-            Cancel {formatJobs(count)}
-          </Button>
-        ) : null}
-      </div>
-    </Dialog>
+    </BatchDialog>
   );
 }

@@ -2,8 +2,8 @@ import { useEffect, useState } from 'preact/hooks';
 import { type ApiClient, sendWithRetries } from '../api/client.ts';
 import type { BackfillResponse, MissedRuns } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
+import { BatchDialog, useBatchAction } from '../components/batch-dialog.tsx';
 import { Button } from '../components/button.tsx';
-import { Dialog } from '../components/dialog.tsx';
 import { formatTaskLabel, isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';
 import { describeFailedRuns, describeUnknownRuns } from '../tasks/manual-runs.ts';
@@ -18,22 +18,22 @@ interface BackfillDialogProps {
 
 /** Counts the missed due times that have not run since, and backfills them after confirmation. */
 export function BackfillDialog({ client, rows, onQueued, onClose }: BackfillDialogProps) {
-  const [state, setState] = useState<'counting' | 'asking' | 'busy' | 'done'>('counting');
+  const action = useBatchAction();
+  const [isCounting, setCounting] = useState(true);
   const [runs, setRuns] = useState(0);
   const [unknown, setUnknown] = useState(0);
   const [failed, setFailed] = useState(0);
   const [sendsFailed, setSendsFailed] = useState(false);
   const [refusals, setRefusals] = useState<readonly string[]>([]);
-  const [closed] = useState(() => new AbortController());
   const backfill = async (isDryRun: boolean): Promise<void> => {
-    setState(isDryRun ? 'counting' : 'busy');
+    setCounting(isDryRun);
     setRuns(0);
     setUnknown(0);
     setFailed(0);
     setRefusals([]);
     for (const row of rows.toReversed()) {
       const to = new Date(Date.parse(row.through) + 1).toISOString();
-      for (let from: string | null = row.from; from !== null && !closed.signal.aborted;) {
+      for (let from: string | null = row.from; from !== null && action.mayContinue();) {
         const body: string = JSON.stringify({ from, to, failed: sendsFailed || undefined, dry_run: isDryRun });
         const path = `v1/tasks/${row.task.id}/backfill`;
         // A repeated request omits due times that have run or are queued, unless it sends those that have failed.
@@ -49,24 +49,33 @@ export function BackfillDialog({ client, rows, onQueued, onClose }: BackfillDial
         from = result.ok ? result.value.next_from : null;
       }
     }
-    setState(isDryRun ? 'asking' : 'done');
+    setCounting(false);
     if (!isDryRun) onQueued();
   };
   useEffect(() => void backfill(true), [sendsFailed]);
-  useEffect(() => () => closed.abort(), []);
   const count = pluralize(runs, 'run', 'runs');
-  const status = {
-    counting: 'Counting …',
-    asking: `${count} to backfill. Due times that have run or are queued are left out.`,
-    busy: `${count} queued so far …`,
-    done: `${count} queued.`,
-  };
+  const isAsking = action.state === 'asking';
+  const confirmButton = !isCounting && runs > 0 && (
+    <Button kind="main" onClick={() => action.start(() => backfill(false))}>
+      Backfill {count}
+    </Button>
+  );
   return (
-    <Dialog title="Backfill missed runs" onClose={onClose}>
-      <p role="status">{status[state]}</p>
+    <BatchDialog
+      title="Backfill missed runs"
+      action={action}
+      progress={`${count} queued`}
+      confirmButton={confirmButton}
+      onClose={onClose}
+    >
+      {isAsking ? (
+        <p role="status">
+          {isCounting ? 'Counting …' : `${count} to backfill. Due times that have run or are queued are left out.`}
+        </p>
+      ) : null}
       {failed === 0 ? null : <p>{describeFailedRuns(failed)}</p>}
       {failed > 0 || sendsFailed ? (
-        <FailedRunsCheckbox checked={sendsFailed} disabled={state !== 'asking'} onChange={setSendsFailed} />
+        <FailedRunsCheckbox checked={sendsFailed} disabled={isCounting || !isAsking} onChange={setSendsFailed} />
       ) : null}
       {unknown === 0 ? null : <p>{describeUnknownRuns(unknown)}</p>}
       {rows.some(({ reason }) => reason === 'node_lost') ? (
@@ -79,14 +88,6 @@ export function BackfillDialog({ client, rows, onQueued, onClose }: BackfillDial
           ))}
         </Alert>
       )}
-      <div class="buttons">
-        <Button onClick={onClose}>{state === 'done' ? 'Close' : state === 'busy' ? 'Stop' : 'Cancel'}</Button>
-        {state === 'asking' && runs > 0 ? (
-          <Button kind="main" onClick={() => void backfill(false)}>
-            Backfill {count}
-          </Button>
-        ) : null}
-      </div>
-    </Dialog>
+    </BatchDialog>
   );
 }

@@ -1,11 +1,12 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { type ApiClient, BULK_BATCH_SIZE, sendWithRetries } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import type { FailureCausesResponse, RetryResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { ProblemAlert } from '../components/alert.tsx';
+import { BatchDialog, useBatchAction } from '../components/batch-dialog.tsx';
 import { Button } from '../components/button.tsx';
-import { Dialog, openDialog } from '../components/dialog.tsx';
+import { openDialog } from '../components/dialog.tsx';
 import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
@@ -75,14 +76,10 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
     0,
   );
   const [includesAtMostOnce, setIncludesAtMostOnce] = useState(false);
-  const [state, setState] = useState<'asking' | 'busy' | 'done'>('asking');
-  const [statusText, setStatusText] = useState('');
+  const batches = useBatchAction();
+  const [{ done, skipped }, setCounts] = useState({ done: 0, skipped: 0 });
   const [problem, setProblem] = useState<RequestProblem | null>(null);
-  const [closed] = useState(() => new AbortController());
-  useEffect(() => () => closed.abort(), []);
   const apply = async (causes: FailureCausesResponse): Promise<void> => {
-    setState('busy');
-    setProblem(null);
     // Excludes failures that are newer than the ones the user confirmed, including retried runs that fail again.
     const newestMs = Math.max(...causes.items.map(({ last_at }) => Date.parse(last_at)));
     const oldestMs = Math.min(...causes.items.map(({ first_at }) => Date.parse(first_at)));
@@ -95,8 +92,6 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
       ...(includesAtMostOnce || action === 'discard' ? {} : { delivery: 'at_least_once' }),
     };
     let cursor: string | null = null;
-    let matched = 0;
-    let done = 0;
     do {
       const body: string = JSON.stringify({ filter: chosen, limit: BULK_BATCH_SIZE, cursor });
       const result = await sendWithRetries<RetryResponse>(
@@ -108,18 +103,10 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
         setProblem(result.problem);
         break;
       }
-      matched += result.value.matched;
-      done += result.value.done;
-      cursor = result.value.next_cursor;
-      setStatusText(`${pluralize(done, 'run was', 'runs were')} ${past}${cursor === null ? '' : ' so far'}.`);
-    } while (cursor !== null && !closed.signal.aborted);
-    const skipped = matched - done;
-    if (skipped > 0 && action === 'retry')
-      setStatusText(
-        (before) =>
-          `${before} ${pluralize(skipped, 'run was', 'runs were')} not retried: the task is paused, cancelled or busy.`,
-      );
-    setState('done');
+      const batch = result.value;
+      setCounts((sum) => ({ done: sum.done + batch.done, skipped: sum.skipped + batch.matched - batch.done }));
+      cursor = batch.next_cursor;
+    } while (cursor !== null && batches.mayContinue());
     onDone();
   };
   const confirmation =
@@ -128,17 +115,29 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
       : action === 'discard'
         ? buildDiscardConfirmation(value)
         : buildRetryConfirmation(value, includesAtMostOnce);
+  const isAsking = batches.state === 'asking';
+  const confirmButton = value !== null && confirmation !== null && (
+    <Button kind={kind} disabled={confirmation.runs === 0} onClick={() => batches.start(() => apply(value))}>
+      {confirmation.runs === 0 || value.next_cursor !== null
+        ? verb
+        : `${verb} ${pluralize(confirmation.runs, 'run', 'runs')}`}
+    </Button>
+  );
   return (
-    <Dialog
-      title={confirmation === null || state !== 'asking' ? `${verb} failed runs` : confirmation.title}
+    <BatchDialog
+      title={confirmation !== null && isAsking ? confirmation.title : `${verb} failed runs`}
+      action={batches}
+      progress={`${pluralize(done, 'run was', 'runs were')} ${past}`}
+      confirmButton={confirmButton}
       onClose={onClose}
     >
       {description === null ? null : <p class="strong">{description}</p>}
       <ProblemAlert problem={loadError} />
       <ProblemAlert problem={problem} />
-      {state !== 'asking' ? (
-        <p role="status">{state === 'busy' && statusText === '' ? 'Working …' : statusText}</p>
-      ) : confirmation === null ? (
+      {skipped > 0 && action === 'retry' ? (
+        <p>{pluralize(skipped, 'run was', 'runs were')} not retried: the task is paused, cancelled or busy.</p>
+      ) : null}
+      {!isAsking ? null : confirmation === null ? (
         loadError === null && <SkeletonLines lines={2} />
       ) : (
         <div class="stack-small">
@@ -156,16 +155,6 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
           {confirmation.skippedLabel === null ? null : <p class="quiet">{confirmation.skippedLabel}</p>}
         </div>
       )}
-      <div class="buttons">
-        <Button onClick={onClose}>{state === 'asking' ? 'Cancel' : state === 'busy' ? 'Stop' : 'Close'}</Button>
-        {state !== 'asking' || value === null || confirmation === null ? null : (
-          <Button kind={kind} disabled={confirmation.runs === 0} onClick={() => void apply(value)}>
-            {confirmation.runs === 0 || value.next_cursor !== null
-              ? verb
-              : `${verb} ${pluralize(confirmation.runs, 'run', 'runs')}`}
-          </Button>
-        )}
-      </div>
-    </Dialog>
+    </BatchDialog>
   );
 }
