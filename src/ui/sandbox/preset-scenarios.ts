@@ -23,7 +23,6 @@ export interface PresetAction {
 }
 
 const CREATE_TASK = { what: 'schedule', who: 'leader' } as const;
-const CREATE_LATER_TASK = { what: 'task', who: 'leader' } as const;
 
 export const PRESET_SCENARIOS: readonly PresetScenario[] = [
   {
@@ -54,9 +53,9 @@ export const PRESET_SCENARIOS: readonly PresetScenario[] = [
     setup: [],
     actions: [
       { what: 'slow', who: 'follower', after: 'previous step' },
-      { ...CREATE_LATER_TASK, after: 'previous step' },
+      { ...CREATE_TASK, after: 'previous step' },
       { what: 'slow', who: 'follower' },
-      CREATE_LATER_TASK,
+      CREATE_TASK,
     ],
   },
   {
