@@ -45,7 +45,7 @@ export function narrateReplay(
   let last: ReplayMoment = {
     atMs: findLateStartMs(allLines, fromMs) ?? fromMs,
     node: null,
-    sentence: describeInitialLeader(tracker.all),
+    sentence: `At this time, ${tracker.leader === null ? 'there is no known leader' : `${tracker.leader} is the leader`}.`,
     nodes: tracker.all,
     line: 0,
   };
@@ -94,11 +94,6 @@ function selectNarratedLines(lines: readonly TraceRecord[]): readonly number[] {
   });
 }
 
-function describeInitialLeader(nodes: readonly NarratedNode[]): string {
-  const leader = nodes.find(({ role }) => role === 'leader')?.node;
-  return leader === undefined ? 'At this time, there is no known leader.' : `At this time, ${leader} is the leader.`;
-}
-
 interface NodeStatus {
   readonly role: RaftRole | null;
   readonly leader: string | null;
@@ -139,6 +134,7 @@ class NodeStatusTracker {
       node,
       role,
       leader,
+      isDeposed: role === 'leader' && node !== this.#termLeader && this.#termLeader !== null,
       isUnknown: !isSelfReported && role === 'follower',
       isUnreachable: !isSelfReported && role === null,
       isCutOff: false,

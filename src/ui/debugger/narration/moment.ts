@@ -8,6 +8,8 @@ export interface NarratedNode {
   readonly isUnknown?: boolean;
   /** Whether only its peers report the node as missing. It may be running without a connection. */
   readonly isUnreachable?: boolean;
+  /** Whether it still acts as the leader, although a newer term has another one. */
+  readonly isDeposed?: boolean;
   /** The leader that the node knows of. */
   readonly leader: string | null;
   readonly isCutOff: boolean;
