@@ -3,12 +3,12 @@ import { replayRoleMachine } from './role-replay.ts';
 
 /** Returns a one-line description of a trace line. */
 
-export function describeTraceRecord(line: TraceRecord): string {
+export function describeTraceRecord(line: TraceRecord, nameOf = (taskId: string) => taskId): string {
   switch (line.what) {
     case 'step':
       return describeStep(line) || 'timer tick';
     case 'move':
-      return `${line.machine}${line.machine === 'attempt' ? ` ${line.of}` : ''}: ${line.event}, ${line.from} → ${line.to}`;
+      return `${line.machine}${line.machine === 'attempt' ? ` ${describeAttempt(line.of, nameOf)}` : ''}: ${line.event}, ${line.from} → ${line.to}`;
     case 'note':
       return `${describeNoteKind(line.kind)}${formatNoteFields(line.says)}`;
     case 'gap':
@@ -16,6 +16,11 @@ export function describeTraceRecord(line: TraceRecord): string {
         ? `records are missing here${line.lines === 0 ? '' : `, at least ${line.lines} lines`}`
         : `${line.lines} lines were omitted`;
   }
+}
+
+function describeAttempt(id: string, nameOf: (taskId: string) => string): string {
+  const [taskId = '', run, attempt] = id.split('/');
+  return attempt === undefined ? id : `${attempt} of #${run} ${nameOf(taskId)}`;
 }
 
 /**

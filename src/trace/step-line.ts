@@ -3,7 +3,7 @@ import type { RaftCore } from '../raft/core.ts';
 import type { Message } from '../raft/messages.ts';
 import type { Effect, Input } from '../raft/ports.ts';
 import { type RoleSnapshot, roleOf } from '../raft/role.ts';
-import type { Entry, LogIndex, MemberId } from '../raft/types.ts';
+import { type Entry, extractNodeId, type LogIndex, type MemberId } from '../raft/types.ts';
 import type { RejectedDecision, StepRecord, TracedEntry, TracedMessage, TracedPeer, TracedRole } from './format.ts';
 
 /**
@@ -127,13 +127,8 @@ function recordEffect(fields: StepFields, effect: Effect): void {
 
 const toTracedEntry = ({ index, term, kind, data }: Entry): TracedEntry => ({ index, term, kind, data });
 
-const nodeIdOf = (member: string): string => {
-  const slash = member.indexOf('/');
-  return slash < 0 ? member : member.slice(0, slash);
-};
-
 function toTracedMessage(message: Message, other: MemberId): TracedMessage {
-  return { kind: message.type, peer: nodeIdOf(other), term: message.term, says: summarizeMessage(message) };
+  return { kind: message.type, peer: extractNodeId(other), term: message.term, says: summarizeMessage(message) };
 }
 
 function summarizeMessage(message: Message): Readonly<Record<string, unknown>> {
@@ -170,7 +165,7 @@ function toTracedPeers({ leading }: RaftCore): Readonly<Record<string, TracedPee
   const peers: Record<string, TracedPeer> = {};
   for (const [member, progress] of leading?.peers ?? []) {
     const { state, matchIndex, nextIndex, inFlight } = progress;
-    peers[nodeIdOf(member)] = { state, match: matchIndex, next: nextIndex, inFlight: inFlight.length };
+    peers[extractNodeId(member)] = { state, match: matchIndex, next: nextIndex, inFlight: inFlight.length };
   }
   return peers;
 }

@@ -241,7 +241,7 @@ describe('the debugger on a three-node cluster', () => {
     await page.getByText('No trace is retained for 2020-01-01').waitFor();
     await page.getByRole('button', { name: 'Watch the cluster' }).click();
     await page.locator('.lane .badge', { hasText: 'leader' }).first().waitFor();
-    await page.waitForURL(/#trace$/);
+    await page.waitForURL(/#live$/);
     assert.deepEqual(pageErrors, []);
   });
 

@@ -148,7 +148,7 @@ describe('the sandbox in a browser', () => {
     await nodeOf(page, 'n2').getByRole('button', { name: 'Create a task' }).click();
     await stepUntil(page, /n2 responds to the client: task\s2 is created/);
     await stepUntil(page, /The target receives the callback of task\s2/);
-    assert.match(page.url(), /#v=\d+\.\d+\.\d+&seed=1&from=\w+&do=\w+n0\.\w+n1$/);
+    assert.match(page.url(), /#leader-dies&steps=n1\.\d+$/);
     await page.getByText('Details: state machines').click();
     await page.getByText('with the trace of this scenario').waitFor();
     assert.deepEqual(

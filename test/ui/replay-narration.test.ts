@@ -98,9 +98,9 @@ describe('the narration of an election', () => {
     assert.deepEqual(rolesAt(/^n2 follows/, KILLED.slice(1)), ['status unknown', 'follows n3', 'is the leader']);
   });
 
-  test('a partitioned leader keeps its role until its own trace shows that it steps down', () => {
+  test('a partitioned leader is a stale leader until its own trace shows that it steps down', () => {
     const lines = [...KILLED.slice(0, -1), step(500, 'n1', n1Leads, follows(null, 1))];
-    assert.equal(rolesAt(/^n2 follows/, lines)?.[0], 'is the leader');
+    assert.equal(rolesAt(/^n2 follows/, lines)?.[0], 'is a stale leader');
   });
 
   test('a node is down after it has shut down', () => {
@@ -171,6 +171,19 @@ describe('the narration of an election', () => {
     assert.equal(findLateStartMs([], 0), null);
   });
 
+  test('the leader of the newest term is the only one, whichever node is listed first', () => {
+    const frozen: Role = { role: 'leader', term: 1, vote: 'n1/i1', leader: 'n1/i1' };
+    const lines = [step(100, 'n3', leads, leads), step(900, 'n1', frozen, follows('n3', 2))];
+    for (const nodes of [
+      ['n1', 'n3'],
+      ['n3', 'n1'],
+    ]) {
+      const [first] = narrateReplay(nodes, lines).moments;
+      assert.equal(first?.sentence, 'At this time, n3 is the leader.');
+      assert.deepEqual(first.nodes.map(describeNodeRole), ['is a stale leader', 'is the leader']);
+    }
+  });
+
   test('an empty trace has no narration', () => assert.deepEqual(narrateReplay(['n1'], []).moments, []));
 });
 
@@ -202,6 +215,7 @@ describe('replay links', () => {
     ['#', undefined],
     ['#from=2026-07-01T08:00:00Z', 'nothing'],
     ['#from=2026-07-01T08:00:00Z&to=2026-07-01T07:00:00Z', 'nothing'],
+    ['#from=2026-07-01T09:00:00+01:00&to=2026-07-01T08:00:05Z', 'time'],
     ['#from=yesterday&to=now', 'nothing'],
     ['#from=2026-07-01T08:00:00Z&to=2026-07-01T08:00:05Z', 'time'],
   ] as const)

@@ -59,6 +59,14 @@ describe('sandbox scenarios', () => {
     },
   );
 
+  randomizedTest('the steps in a link reopen a scenario at the same moment', () => {
+    for (const seed of SEEDS) {
+      const { sandbox, steps } = playRandomScenario(seed);
+      const reopened = new ScenarioPlayer(`#v=${VERSION}&seed=${seed}&steps=${steps}`, VERSION);
+      assert.deepEqual(reopened.sandbox.moments, sandbox.moments, `seed ${seed}: ${steps}`);
+    }
+  });
+
   test('a sandbox scenario produces a different trace if its seed or the time of an action changes', () => {
     const linesOf = (seed: number, atUs: number) =>
       playToEnd(encodeScenarioLink({ seed, actions: [{ atUs, what: 'stop', node: 0 }] }, VERSION)).lines;
@@ -132,7 +140,10 @@ describe('built-in sandbox scenarios', () => {
     'network-cut': [
       /The network of n1 is cut.*n1 writes a claim.*n1 .*steps down.*n1 discards a claim on task 1.*task 1 once\.$/s,
     ],
-    'slow-disk': [/The disk of n\d is slow.*task 1 is created.*The disk of n\d is slow.*task 2 is created/s],
+    'slow-disk': [
+      /The disk of n\d is slow.*task 1 is created.*The disk of n\d is slow.*task 2 is created/s,
+      /task 1 once and task 2 once\.$/,
+    ],
     'one-was-away': [/n\d is down.*The target receives.*n\d restarts.*the result of task 1 on its disk.*once\.$/s],
   };
   for (const { name } of PRESET_SCENARIOS) {
@@ -234,6 +245,8 @@ describe('scenario links', () => {
     ['#/tasks', 0, /no scenario/],
     ['#%E0%A4%A', 0, /no scenario/],
     ['#seed=7&from=ZZZZZZZ', 0, /unknown version/],
+    ['#v=1.2.3&seed=7&steps=3.x9', 0, /steps .* corrupt/],
+    ['#v=1.2.3&seed=7&steps=999.999', 0, /too many/],
     ['#seed=7', 0, /unknown version/],
   ] as const) {
     test(`the sandbox plays the valid prefix of the malformed scenario link ${hash.slice(0, 50)}, and shows a warning`, () => {

@@ -138,6 +138,7 @@ export const clusterStatusSchema = closedObject({
     'string',
     'The command that starts another node of this cluster; credentials are omitted. Null if this node runs without NATS.',
   ),
+  log_level: Type.String({ description: 'The lowest level that this node logs now.' }),
 });
 
 export function toClusterStatusJson(
@@ -177,6 +178,7 @@ export function toClusterStatusJson(
     },
     members: status.members.map(toMemberJson),
     join_command: host.joinCommand ?? null,
+    log_level: host.logLevel(),
   };
 }
 

@@ -93,7 +93,9 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
         <ClusterHistory page={page} />
         <div class="stack">
           <RecentEvents page={page} />
-          {value === null ? null : <NodeOperations nodeId={value.node_id} onOperation={setOperation} />}
+          {value === null ? null : (
+            <NodeOperations nodeId={value.node_id} logLevel={value.log_level} onOperation={setOperation} />
+          )}
         </div>
       </div>
       {operation === null ? null : (
@@ -340,7 +342,11 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
         {() => (
           <ol class="cluster-history" aria-label="History">
             {items.slice(0, isExpanded ? items.length : HISTORY_COLLAPSED_ROWS).map((item, at) => (
-              <HistoryItem key={`${item.at} ${item.what} ${items.length - at}`} item={item} />
+              <HistoryItem
+                key={`${item.at} ${item.what} ${items.length - at}`}
+                item={item}
+                older={items.slice(at + 1)}
+              />
             ))}
           </ol>
         )}
@@ -356,7 +362,9 @@ function ClusterHistory({ page }: { readonly page: PageContext }) {
   );
 }
 
-function HistoryItem({ item }: { readonly item: ClusterHistoryResponse['items'][number] }) {
+type HistoryItems = ClusterHistoryResponse['items'];
+
+function HistoryItem({ item, older }: { readonly item: HistoryItems[number]; readonly older: HistoryItems }) {
   const { kind, what, why, at, times, first_at } = item;
   return (
     <li>
@@ -374,7 +382,7 @@ function HistoryItem({ item }: { readonly item: ClusterHistoryResponse['items'][
         {why === null || why === 'done' ? null : <div class="quiet">{why}</div>}
       </div>
       {canReplay(item, Date.now()) ? (
-        <a href={historyReplayUrl(item)} aria-label={`Replay: ${what}`}>
+        <a href={historyReplayUrl(item, older)} aria-label={`Replay: ${what}`}>
           Replay
         </a>
       ) : null}

@@ -7,14 +7,12 @@ import { PageLayout } from '../components/layout.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { EmptyState } from '../components/placeholders.tsx';
 import { useDisplayZone } from '../components/time-zone.ts';
+import { useModule } from '../components/use-module.ts';
 import { isStandaloneFile, type PageContext } from '../page.ts';
 import { Debugger, TRACE_FILE_BYTES_MAX } from './debugger.ts';
 import { describeUnsavedWork, type PendingNavigation, useLeaveWarning } from './leave-warning.ts';
-import { watchTraces } from './live-trace.ts';
-import { ReplayView, useHistoricalTrace } from './replay.tsx';
-import { parseReplayLink } from './replay-link.ts';
-import { TraceView } from './trace-view.tsx';
 import { useHash } from './use-hash.ts';
+import { LIVE_HASH, parseTraceSource, useHistoricalTrace, useLiveTrace } from './use-trace-source.ts';
 
 /** The minimum time between renders. Users cannot see faster changes. */
 const RENDER_INTERVAL_MS = 100;
@@ -42,8 +40,7 @@ export function useDebugger(): Debugger {
   return instance.current;
 }
 
-/** The URL fragment that shows the open trace instead of the cluster's actors. */
-const TRACE_HASH = '#trace';
+const loadOpenTrace = () => import('./open-trace.tsx');
 
 interface DebuggerPageProps {
   readonly page: PageContext;
@@ -54,43 +51,35 @@ interface DebuggerPageProps {
 
 export function DebuggerPage({ page, inspector, banner }: DebuggerPageProps) {
   const hash = useHash();
-  const showsTrace = inspector === undefined || hash === TRACE_HASH || parseReplayLink(hash) !== null;
+  const source = inspector === undefined ? 'file' : parseTraceSource(hash);
   const debug = useDebugger();
   const [pendingNavigation, setPendingNavigation] = useState<PendingNavigation | null>(null);
   const past = useHistoricalTrace(page, debug, setPendingNavigation);
-  const isLive = debug.source === 'live';
+  useLiveTrace(page, debug, source === 'live');
+  const module = useModule(loadOpenTrace);
+  if (source === (debug.source ?? 'file')) debug.hash = hash;
   // Re-renders all timestamps when the user selects another time zone.
   useDisplayZone();
   useFileDrop(debug, setPendingNavigation);
   useLeaveWarning(debug, setPendingNavigation);
-  useEffect(() => {
-    if (!isLive) return;
-    const events = { received: debug.appendLive.bind(debug), onError: debug.setConnectionError.bind(debug) };
-    return watchTraces(
-      page.client,
-      events,
-      () => document.hidden,
-      () => ({ heartbeats: debug.showsHeartbeats }),
-    ).stop;
-  }, [isLive, debug, page]);
   return (
     <PageLayout page={page} section="debugger">
       {banner}
       <div class="debugger">
         <div class="debugger-head">
           <h1>Debugger</h1>
-          <Toolbar debug={debug} showsTrace={showsTrace} confirmLeave={setPendingNavigation} />
+          <Toolbar debug={debug} source={source} confirmLeave={setPendingNavigation} />
         </div>
-        {showsTrace ? <TraceAlerts debug={debug} /> : null}
-        {!showsTrace ? (
+        {source === null ? null : <TraceAlerts debug={debug} />}
+        {source === null ? (
           inspector
-        ) : past !== null ? (
-          <ReplayView debug={debug} past={past} />
-        ) : debug.trace === null ? (
+        ) : source === 'file' && debug.source !== 'file' ? (
           <EmptyDebugger debug={debug} />
-        ) : (
-          <TraceView key={debug.openCount} debug={debug} trace={debug.trace} />
-        )}
+        ) : module === 'failed' ? (
+          <p class="quiet">The trace view could not be loaded. Reload the page.</p>
+        ) : module !== null && (source === 'past' || source === debug.source) ? (
+          <module.OpenTrace client={page.client} debug={debug} past={source === 'past' ? past : null} />
+        ) : null}
         {pendingNavigation === null ? null : (
           <LeaveDialog
             debug={debug}
@@ -109,24 +98,21 @@ interface ToolbarProps {
   readonly confirmLeave: (pendingNavigation: PendingNavigation) => void;
 }
 
-function Toolbar({ debug, showsTrace, confirmLeave }: ToolbarProps & { readonly showsTrace: boolean }) {
+function Toolbar({ debug, source, confirmLeave }: ToolbarProps & { readonly source: Debugger['source'] }) {
   const { trace } = debug;
-  const traceHash = useRef(TRACE_HASH);
-  if (showsTrace) traceHash.current = trace === null ? TRACE_HASH : location.hash;
+  const showsTrace = source !== null;
   const name = debug.source === 'live' ? 'Live trace' : debug.name;
   return (
     <>
-      {showsTrace && trace !== null ? (
+      {source === debug.source && trace !== null ? (
         <p class="quiet">
           {debug.source === 'past' ? name : `${name}: ${trace.header.clusterId}, ${trace.header.made}`}
         </p>
       ) : null}
       <div class="buttons">
         {showsTrace && !isStandaloneFile ? <a href="#actors">Live actors</a> : null}
-        {showsTrace ? null : (
-          <a href={traceHash.current}>{trace === null ? 'Traces and sandbox' : 'Back to the trace'}</a>
-        )}
-        {debug.source === 'live' || isStandaloneFile ? null : (
+        {showsTrace ? null : <a href={debug.hash}>{trace === null ? 'Traces and sandbox' : 'Back to the trace'}</a>}
+        {source === 'live' || isStandaloneFile ? null : (
           <Button onClick={() => watch(debug, confirmLeave)}>Watch the cluster</Button>
         )}
         <OpenFile debug={debug} confirmLeave={confirmLeave} />
@@ -138,10 +124,9 @@ function Toolbar({ debug, showsTrace, confirmLeave }: ToolbarProps & { readonly 
 
 function watch(debug: Debugger, confirmLeave: ToolbarProps['confirmLeave']): void {
   const proceed = (): void => {
-    debug.watch();
-    location.hash = TRACE_HASH;
+    location.hash = debug.source === 'live' ? debug.hash : LIVE_HASH;
   };
-  if (describeUnsavedWork(debug) === null) proceed();
+  if (debug.source !== 'file') proceed();
   else confirmLeave({ confirmLabel: 'Watch the cluster', proceed });
 }
 
@@ -176,7 +161,7 @@ async function openFiles(
   const read = await Promise.all([...files].map(async (file) => ({ name: file.name, text: await textOf(file) })));
   const proceed = (): void => {
     debug.openFiles(read);
-    location.hash = TRACE_HASH;
+    location.hash = debug.hash;
   };
   // Replacing one file by another needs no confirmation.
   if (debug.unsavedLines === 0) proceed();

@@ -30,7 +30,10 @@ interface TraceFile {
 }
 
 /** The origin of the open trace. `past` is a historical trace that the nodes have retained. */
-type TraceSource = 'live' | 'file' | 'past';
+export type TraceSource = 'live' | 'file' | 'past';
+
+/** A link cannot contain a file, so this fragment shows whichever one is open. */
+const FILE_HASH = '#trace';
 
 /** The trace that is open in the debugger, and its warnings. */
 export class Debugger {
@@ -43,8 +46,8 @@ export class Debugger {
   connectionError: RequestProblem | null = null;
   /** Increases whenever another trace is opened. */
   openCount = 0;
-  /** Whether heartbeats are requested from the nodes and listed. */
-  showsHeartbeats = false;
+  /** The URL fragment that last showed the open trace. */
+  hash = FILE_HASH;
   /** The cluster ID of the node that served the page, or null until it is known. */
   cluster: string | null = null;
   /** The index after the last trace line that was saved to a file. */
@@ -103,6 +106,11 @@ export class Debugger {
     this.#onChange();
   }
 
+  close(): void {
+    this.#open(null, null);
+    this.hash = FILE_HASH;
+  }
+
   openHistorical(header: TraceHeader, lines: readonly TraceRecord[], name: string): void {
     this.cluster = header.clusterId;
     const trace = new TraceIndex(header, FILE_LIMITS);
@@ -146,6 +154,8 @@ export class Debugger {
       }
       const trace = new TraceIndex(header, FILE_LIMITS);
       trace.append(lines);
+      // After a reload, the selection in the URL applies to the first file that is opened.
+      if (this.trace !== null) this.hash = FILE_HASH;
       this.#open(trace, 'file');
       this.name = formatFileNames(files);
     } else problems.push(this.#describeOpenTrace());
@@ -162,7 +172,7 @@ export class Debugger {
     return this.source === 'live' ? 'The page still shows the live cluster.' : `The page still shows ${this.name}.`;
   }
 
-  #open(trace: TraceIndex, source: TraceSource): void {
+  #open(trace: TraceIndex | null, source: TraceSource | null): void {
     this.trace = trace;
     this.source = source;
     this.problem = null;
@@ -189,11 +199,6 @@ export class Debugger {
   get unsavedLines(): number {
     const { trace, source } = this;
     return trace === null || source !== 'live' ? 0 : trace.end - Math.max(trace.first, this.#savedEnd);
-  }
-
-  toggleHeartbeats(): void {
-    this.showsHeartbeats = !this.showsHeartbeats;
-    this.#onChange();
   }
 }
 

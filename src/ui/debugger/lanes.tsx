@@ -1,7 +1,8 @@
-import { describeNoteKind, describeTraceRecord } from '../../trace/describe.ts';
+import { describeNoteKind } from '../../trace/describe.ts';
 import { findDowntimeAt, findNodeDowntimes } from '../../trace/node-downtime.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import { Badge } from '../components/badge.tsx';
+import { escapeBidiOverrides } from '../components/names.ts';
 
 /** A narrower period has no room for its label. */
 const LABELED_PERCENT_MIN = 13;
@@ -11,6 +12,8 @@ const VISIBLE_PERCENT_MIN = 0.05;
 interface LanesProps {
   readonly trace: TraceIndex;
   readonly lineIndex: number;
+  /** The description of the selected line. */
+  readonly detail: string;
   readonly selectLine: (lineIndex: number) => void;
 }
 
@@ -27,7 +30,7 @@ export function NodeLanes(props: LanesProps) {
   );
 }
 
-function Lane({ trace, lineIndex, selectLine, node }: LanesProps & { readonly node: string }) {
+function Lane({ trace, lineIndex, detail, selectLine, node }: LanesProps & { readonly node: string }) {
   const line = trace.line(lineIndex);
   const step = trace.stepAt(node, lineIndex);
   const downtime = findDowntimeAt(trace, node, lineIndex);
@@ -47,7 +50,7 @@ function Lane({ trace, lineIndex, selectLine, node }: LanesProps & { readonly no
         ) : (
           <Badge tone="bad">{describeNoteKind(downtime.kind)}</Badge>
         )}
-        {line?.node === node && downtime === undefined ? <span>{describeTraceRecord(line)}</span> : null}
+        {line?.node === node && downtime === undefined ? <span>{escapeBidiOverrides(detail)}</span> : null}
       </p>
       {/* biome-ignore lint/a11y: the event list selects the same lines with the keyboard */}
       <div class="lane-track" onClick={selectTime}>

@@ -10,6 +10,7 @@ import { SequenceDiagram } from './narration/sequence-diagram.tsx';
 import { findLateStartMs } from './replay-link.ts';
 import { narrateReplay } from './replay-narration.ts';
 import { formatTimeRange } from './time-range.ts';
+import { useHashField } from './use-hash.ts';
 
 const formatClock = (atMs: number): string =>
   `${formatDateTime(atMs).slice(11)}.${new Date(atMs).toISOString().slice(20, 23)}`;
@@ -61,11 +62,12 @@ function NarratedReplay({ past, onSelect }: ReplayProps) {
     () => narrateReplay(header.nodes, lines, coverage, fromMs),
     [header, lines, coverage, fromMs],
   );
-  const [shown, setShown] = useState(1);
+  const [step, setStep] = useHashField('step');
+  const shown = Math.max(1, Math.min(Number.parseInt(step, 10) || 1, moments.length));
   const [isPlaying, setPlaying] = useState(false);
-  const last = moments[shown - 1] ?? moments.at(-1);
+  const last = moments[shown - 1];
   const show = (count: number): void => {
-    setShown(count);
+    setStep(String(count));
     onSelect?.(moments[count - 1]?.line ?? 0);
   };
   if (last === undefined) return <p class="quiet">The trace has no election in this time range.</p>;

@@ -1,8 +1,8 @@
-import { useState } from 'preact/hooks';
 import { findDowntimeAt } from '../../trace/node-downtime.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
 import { escapeBidiOverrides } from '../components/names.ts';
 import type { TraceActors, TracedActor } from './trace-actors.ts';
+import { useHashField } from './use-hash.ts';
 
 const ROWS_MAX = 7;
 const SEARCH_CHARS_MAX = 200;
@@ -13,13 +13,12 @@ const GROUPS = [
   ['target', 'Targets'],
 ] as const;
 
-/** What the page shows of a trace. `Messages` lists the Raft messages between the nodes. */
-export type TraceSubject = 'Replay' | 'Messages' | TracedActor;
+const VIEW_LABELS = { replay: 'Replay', messages: 'Messages' } as const;
 
-export function formatActorName({ taskNames }: TraceActors, { kind, id }: TracedActor): string {
+export function formatActorName(actors: TraceActors, { kind, id }: TracedActor): string {
   if (kind === 'node' || kind === 'target') return escapeBidiOverrides(id);
   const [taskId = '', run] = id.split('/');
-  return escapeBidiOverrides(`${run === undefined ? '' : `#${run} `}${taskNames.get(taskId) ?? taskId}`);
+  return escapeBidiOverrides(`${run === undefined ? '' : `#${run} `}${actors.nameOf(taskId)}`);
 }
 
 interface TraceActorListProps {
@@ -27,13 +26,14 @@ interface TraceActorListProps {
   readonly actors: TraceActors;
   readonly lineIndex: number;
   readonly hasReplay: boolean;
-  readonly subject: TraceSubject;
-  readonly onSelect: (subject: TraceSubject) => void;
+  /** `replay`, `messages`, or an actor as `KIND:ID`. */
+  readonly view: string;
+  readonly onSelect: (view: string) => void;
 }
 
 /** The views of a trace, and its actors with their states at the selected line. */
-export function TraceActorList({ trace, actors, lineIndex, hasReplay, subject, onSelect }: TraceActorListProps) {
-  const [typed, setTyped] = useState('');
+export function TraceActorList({ trace, actors, lineIndex, hasReplay, view, onSelect }: TraceActorListProps) {
+  const [typed, setTyped] = useHashField('search');
   const text = typed.trim().toLowerCase();
   const matches = (actor: TracedActor): boolean =>
     text === '' || `${formatActorName(actors, actor)} ${actor.id}`.toLowerCase().includes(text);
@@ -41,11 +41,13 @@ export function TraceActorList({ trace, actors, lineIndex, hasReplay, subject, o
     kind === 'node' && findDowntimeAt(trace, id, lineIndex) !== undefined
       ? 'unreachable'
       : (main?.[1].findLast((event) => event.lineIndex <= lineIndex && event.to !== null)?.to ?? 'no data');
-  const renderRow = (one: TraceSubject) => {
+  const renderRow = (one: keyof typeof VIEW_LABELS | TracedActor) => {
     const [key, label, state] =
-      typeof one === 'string' ? [one, one, ''] : [one.id, formatActorName(actors, one), stateOf(one)];
+      typeof one === 'string'
+        ? [one, VIEW_LABELS[one], '']
+        : [`${one.kind}:${one.id}`, formatActorName(actors, one), stateOf(one)];
     return (
-      <button key={key} type="button" title={label} aria-current={one === subject} onClick={() => onSelect(one)}>
+      <button key={key} type="button" title={label} aria-current={key === view} onClick={() => onSelect(key)}>
         <bdi>{label}</bdi>{' '}
         <span class="actor-state" data-state-name={state}>
           {state}
@@ -66,8 +68,8 @@ export function TraceActorList({ trace, actors, lineIndex, hasReplay, subject, o
       />
       <div class="actor-groups">
         <div>
-          {hasReplay ? renderRow('Replay') : null}
-          {renderRow('Messages')}
+          {hasReplay ? renderRow('replay') : null}
+          {renderRow('messages')}
         </div>
         {GROUPS.map(([kind, title]) => {
           const found = [...actors.byKind[kind].values()].filter(matches);

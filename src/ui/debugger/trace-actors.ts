@@ -1,8 +1,10 @@
+import type { Task } from '../../tasks/task.ts';
 import type { StepRecord, TransitionRecord } from '../../trace/format.ts';
 import { replayMatchesTrace } from '../../trace/role-replay.ts';
 import { changesRoleState } from '../../trace/step-kinds.ts';
 import type { CommittedEntry, TraceIndex } from '../../trace/trace-index.ts';
 import { TraceEntityStore } from '../../trace/traced-tasks.ts';
+import { formatTaskLabel } from '../components/names.ts';
 import type { ActorEvent } from './inspector/actor-view.ts';
 import { extractLifecycleEvents, extractRoleEvents, toEntries } from './inspector/node-events.ts';
 import { LineEvent, type TracedEvent, toChangeEvent, toFields, toInstant } from './trace-events.ts';
@@ -33,6 +35,14 @@ export class TraceActors {
     this.#trace = trace;
   }
 
+  readonly nameOf = (taskId: string): string => this.taskNames.get(taskId) ?? taskId;
+
+  /** Finds an actor by `KIND:ID`. */
+  find(name: string): TracedActor | undefined {
+    const [kind, actors] = Object.entries(this.byKind).find(([one]) => name.startsWith(`${one}:`)) ?? [];
+    return actors?.get(name.slice(`${kind}:`.length));
+  }
+
   /** Reads the lines that were appended, and forgets those that were dropped. */
   update(): void {
     const trace = this.#trace;
@@ -40,7 +50,7 @@ export class TraceActors {
     const entries = Map.groupBy(trace.committed.slice(trace.committedAt(next - 1) + 1), ({ lineIndex }) => lineIndex);
     for (let lineIndex = next; lineIndex < trace.end; lineIndex += 1) {
       const line = trace.line(lineIndex);
-      if (line !== undefined) this.lines.push(new LineEvent(trace, line, lineIndex));
+      if (line !== undefined) this.lines.push(new LineEvent(trace, line, lineIndex, this.nameOf));
       if (line?.what === 'step') this.#readStep(line, lineIndex);
       if (line?.what === 'move') this.#readTransition(line, lineIndex);
       for (const entry of entries.get(lineIndex) ?? []) this.#readEntry(entry, toInstant(line?.atMs ?? trace.firstMs));
@@ -84,7 +94,7 @@ export class TraceActors {
     for (const change of changes) {
       const entity = change.after ?? change.before;
       if (entity === null) continue;
-      if ('definition' in entity) this.taskNames.set(entity.taskId, entity.definition.name ?? entity.taskId);
+      if ('definition' in entity) this.taskNames.set(entity.taskId, toTaskName(entity));
       const event = toChangeEvent(change, applied.get(entity.taskId) ?? [], lineIndex, at);
       this.#eventsOf(change.kind === 'task' ? 'task' : 'run', change.id, change.kind).push(event);
     }
@@ -136,3 +146,7 @@ const toTracedEvent = ({ why, ...event }: ActorEvent, lineIndex: number): Traced
   lineIndex,
   ...(why && { why: { text: why.text, links: [] } }),
 });
+
+function toTaskName({ taskId: id, definition: { namespace, key, name, callback, schedule } }: Task): string {
+  return formatTaskLabel({ id, namespace, key, name, callback, recurring: schedule.kind !== 'once' });
+}

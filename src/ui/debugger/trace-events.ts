@@ -42,10 +42,12 @@ export class LineEvent implements TracedEvent {
   readonly line: TraceRecord;
   readonly lineIndex: number;
   readonly #trace: TraceIndex;
+  readonly #nameOf: (taskId: string) => string;
   #detail: string | null = null;
 
-  constructor(trace: TraceIndex, line: TraceRecord, lineIndex: number) {
+  constructor(trace: TraceIndex, line: TraceRecord, lineIndex: number, nameOf: (taskId: string) => string) {
     this.#trace = trace;
+    this.#nameOf = nameOf;
     this.line = line;
     this.lineIndex = lineIndex;
   }
@@ -57,6 +59,8 @@ export class LineEvent implements TracedEvent {
     return this.line.node ?? 'cluster';
   }
   get detail(): string {
+    // Only a step is expensive to describe, and the name of a task may arrive later.
+    if (this.line.what !== 'step') return describeTraceRecord(this.line, this.#nameOf);
     this.#detail ??= describeTraceRecord(this.line);
     return this.#detail;
   }

@@ -1,25 +1,30 @@
 import type { ComponentChildren } from 'preact';
-import { useErrorBoundary, useMemo, useState } from 'preact/hooks';
+import { useErrorBoundary, useMemo } from 'preact/hooks';
 import { findDowntimeAt } from '../../trace/node-downtime.ts';
 import { isHeartbeatStep } from '../../trace/step-kinds.ts';
 import type { TraceIndex } from '../../trace/trace-index.ts';
+import type { ApiClient } from '../api/client.ts';
 import { Alert } from '../components/alert.tsx';
 import { useDebounced } from '../components/debounced-filter.ts';
-import type { Debugger } from './debugger.ts';
+import { parseFragment } from './fragment.ts';
 import { EventPanels, MachinePanels } from './inspector/actor-panel.tsx';
 import type { ActorView } from './inspector/actor-view.ts';
 import { findStatusAfter } from './inspector/time-travel.ts';
 import { NodeLanes } from './lanes.tsx';
-import { formatActorName, TraceActorList, type TraceSubject } from './trace-actor-list.tsx';
+import { formatActorName, TraceActorList } from './trace-actor-list.tsx';
 import { TraceActors, type TracedActor } from './trace-actors.ts';
 import type { TracedEvent } from './trace-events.ts';
+import { formatLinePosition, listLinesAt, parseLinePosition } from './trace-position.ts';
+import { updateHash, useHash, useHashField, useHashFlag } from './use-hash.ts';
+import { useTaskNames } from './use-task-names.ts';
 
 const FILTER_DEBOUNCE_MS = 200;
 const FILTER_CHARS_MAX = 200;
 
 interface TraceViewProps {
-  readonly debug: Debugger;
   readonly trace: TraceIndex;
+  /** The client of the cluster that the trace comes from, which knows the names of older tasks. */
+  readonly client?: ApiClient | undefined;
   /** Renders the narration of a historical trace. */
   readonly renderReplay?: ((selectLine: (lineIndex: number) => void) => ComponentChildren) | undefined;
 }
@@ -35,70 +40,87 @@ export function TraceView(props: TraceViewProps) {
   );
 }
 
-interface TracePosition {
-  readonly trace: TraceIndex;
-  readonly event: TracedEvent | undefined;
-}
+/** The value of `line` that follows the end of a replay, which opens at its start. */
+const LATEST_LINE = 'latest';
 
 /** All actors share one position in the trace, so selecting another actor shows it at the same moment. */
-function TraceInspector({ debug, trace, renderReplay }: TraceViewProps) {
+function TraceInspector({ trace, client, renderReplay }: TraceViewProps) {
   const actors = useMemo(() => new TraceActors(trace), [trace]);
   actors.update();
-  const [subject, setSubject] = useState<TraceSubject>(renderReplay === undefined ? 'Messages' : 'Replay');
-  const [selected, setSelected] = useState<TracePosition>({
-    trace,
-    event: subject === 'Replay' ? actors.lines[0] : undefined,
-  });
-  const cursor = selected.trace === trace ? selected.event : undefined;
-  const moveTo = (event: TracedEvent | undefined): void => setSelected({ trace, event });
-  const selectLine = (index: number): void => moveTo(actors.lines[index - trace.first]);
-  const props = {
-    debug,
-    trace,
-    actors,
-    cursor,
-    moveTo,
-    selectLine,
-    lineIndex: Math.max(trace.first, cursor?.lineIndex ?? trace.end - 1),
+  useTaskNames(client, actors);
+  const hasReplay = renderReplay !== undefined;
+  const fields = parseFragment(useHash());
+  const view = fields.get('view') ?? (hasReplay ? 'replay' : 'messages');
+  const line = fields.get('line');
+  const position = parseLinePosition(line);
+  const found = useMemo(() => position && listLinesAt(trace, position)[position.offset], [trace, trace.end, line]);
+  const start = hasReplay && line === null ? trace.first : null;
+  const cursor = position === null ? start : (found ?? trace.lineIndexAt(position.atMs));
+  const selectLine = (lineIndex: number | null, part: string | null = null): void => {
+    const latest = hasReplay ? LATEST_LINE : null;
+    updateHash({ line: lineIndex === null ? latest : formatLinePosition(trace, lineIndex), part });
   };
+  const lineIndex = Math.max(trace.first, cursor ?? trace.end - 1);
+  const props = { trace, actors, cursor, part: fields.get('part'), selectLine, lineIndex };
+  const actor = actors.find(view);
   return (
-    <div class="inspector">
-      <TraceActorList {...props} hasReplay={renderReplay !== undefined} subject={subject} onSelect={setSubject} />
-      {/* The replay stays mounted, so that it keeps its step while the user looks at an actor. */}
-      <div class="replay" hidden={subject !== 'Replay'}>
-        {renderReplay?.(selectLine)}
+    <>
+      {found === undefined && trace.end > 0 ? (
+        <Alert kind="quiet" title="The selected event is not in this trace">
+          The nearest event is selected instead.
+        </Alert>
+      ) : null}
+      <div class="inspector">
+        <TraceActorList
+          {...props}
+          hasReplay={hasReplay}
+          view={view}
+          onSelect={(view) => updateHash({ view, part: null })}
+        />
+        {view === 'messages' ? (
+          <Messages {...props} />
+        ) : view === 'replay' && hasReplay ? (
+          <div class="replay">{renderReplay(selectLine)}</div>
+        ) : actor === undefined ? (
+          <p class="card card-body quiet">The selected actor has no events in this trace.</p>
+        ) : (
+          <TracedActorPanel {...props} actor={actor} />
+        )}
       </div>
-      {subject === 'Messages' ? <Messages {...props} /> : null}
-      {typeof subject === 'object' ? <TracedActorPanel {...props} actor={subject} /> : null}
-    </div>
+    </>
   );
 }
 
-interface PanelProps extends TraceViewProps {
+interface PanelProps {
+  readonly trace: TraceIndex;
   readonly actors: TraceActors;
-  /** The selected event, of any actor. Without one, the view follows the end of the trace. */
-  readonly cursor: TracedEvent | undefined;
+  /** The index of the selected line. Without one, the view follows the end of the trace. */
+  readonly cursor: number | null;
+  /** One line can hold several events of a machine. This counts those that follow the selected one. */
+  readonly part: string | null;
   readonly lineIndex: number;
-  readonly moveTo: (event: TracedEvent | undefined) => void;
-  readonly selectLine: (lineIndex: number) => void;
+  readonly selectLine: (lineIndex: number | null, part?: string | null) => void;
 }
 
 /** Selects the cursor's own event, or else the last one before it, or else the first. */
-function toSelection({ trace, cursor, moveTo }: PanelProps, events: readonly TracedEvent[]) {
-  const findIndex = (event: TracedEvent): number =>
-    events.includes(event)
-      ? events.indexOf(event)
-      : events.findLastIndex(({ lineIndex }) => lineIndex <= event.lineIndex);
+function toSelection({ trace, cursor, part, selectLine }: PanelProps, events: readonly TracedEvent[]) {
+  const findLast = (max: number): number => events.findLastIndex(({ lineIndex }) => lineIndex <= max);
+  const select = (index: number | null): void => {
+    const event = index === null ? undefined : events[index];
+    const later = event === undefined ? 0 : findLast(event.lineIndex) - (index ?? 0);
+    selectLine(event ? Math.max(trace.first, event.lineIndex) : null, later === 0 ? null : String(later));
+  };
+  const later = Math.max(0, Number.parseInt(part ?? '', 10) || 0);
   return {
-    index: cursor === undefined || events.length === 0 ? null : Math.max(0, findIndex(cursor)),
-    select: (index: number | null) => moveTo(index === null ? undefined : events[index]),
+    index: cursor === null || events.length === 0 ? null : Math.max(0, findLast(cursor) - later),
+    select,
     isSimulated: trace.header.source === 'sim',
   };
 }
 
 function TracedActorPanel(props: PanelProps & { readonly actor: TracedActor }) {
   const { trace, actors, actor } = props;
-  const [chosen, setChosen] = useState('');
+  const [chosen] = useHashField('machine');
   const machines = [...actor.machines.keys()];
   const machine = actor.machines.has(chosen) ? chosen : (machines[0] ?? '');
   const events = actor.machines.get(machine) ?? [];
@@ -113,7 +135,12 @@ function TracedActorPanel(props: PanelProps & { readonly actor: TracedActor }) {
         <h2>{formatActorName(actors, actor)}</h2>
         <nav class="actor-machines" aria-label="Machines">
           {machines.map((name) => (
-            <button key={name} type="button" aria-current={name === machine} onClick={() => setChosen(name)}>
+            <button
+              key={name}
+              type="button"
+              aria-current={name === machine}
+              onClick={() => updateHash({ machine: name, part: null })}
+            >
               {name}
             </button>
           ))}
@@ -125,9 +152,9 @@ function TracedActorPanel(props: PanelProps & { readonly actor: TracedActor }) {
 
 /** The lines of all nodes, below one lane per node. */
 function Messages(props: PanelProps) {
-  const { debug, trace, actors, lineIndex, selectLine } = props;
-  const { showsHeartbeats } = debug;
-  const [typed, setTyped] = useState('');
+  const { trace, actors, lineIndex, selectLine } = props;
+  const [showsHeartbeats, showHeartbeats] = useHashFlag('heartbeats');
+  const [typed, setTyped] = useHashField('filter');
   const text = useDebounced(typed.trim().toLowerCase(), FILTER_DEBOUNCE_MS);
   const events = useMemo(
     () =>
@@ -137,7 +164,7 @@ function Messages(props: PanelProps) {
         .filter(
           (one) => text === '' || one.line.what === 'gap' || `${one.event} ${one.detail}`.toLowerCase().includes(text),
         ),
-    [actors, trace.end, text, showsHeartbeats],
+    [actors, actors.taskNames.size, trace.end, text, showsHeartbeats],
   );
   const view = { machine: 'messages', events, context: actors.lines.at(-1)?.context ?? [] };
   return (
@@ -147,7 +174,7 @@ function Messages(props: PanelProps) {
           <h2>Messages</h2>
           <div class="buttons">
             <label>
-              <input type="checkbox" checked={showsHeartbeats} onChange={() => debug.toggleHeartbeats()} /> Show
+              <input type="checkbox" checked={showsHeartbeats} onChange={() => showHeartbeats(!showsHeartbeats)} /> Show
               heartbeats
             </label>
             <input
@@ -161,7 +188,12 @@ function Messages(props: PanelProps) {
             />
           </div>
         </div>
-        <NodeLanes trace={trace} lineIndex={lineIndex} selectLine={selectLine} />
+        <NodeLanes
+          detail={actors.lines[lineIndex - trace.first]?.detail ?? ''}
+          trace={trace}
+          lineIndex={lineIndex}
+          selectLine={selectLine}
+        />
       </section>
       <EventPanels view={view} {...toSelection(props, events)} />
     </>

@@ -1,11 +1,13 @@
 import { version } from 'virtual:version';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import { Alert } from '../components/alert.tsx';
 import { CopyButton } from '../components/copy-button.tsx';
 import { PageLayout } from '../components/layout.tsx';
 import { PageHeader } from '../components/page-header.tsx';
+import { useModule } from '../components/use-module.ts';
 import { PlaybackControls } from '../debugger/narration/playback-controls.tsx';
 import { SequenceDiagram } from '../debugger/narration/sequence-diagram.tsx';
+import { replaceHash, updateHash, useHashFlag } from '../debugger/use-hash.ts';
 import type { PageContext } from '../page.ts';
 import { nextSandboxHint } from './hints.ts';
 import { NodeCard } from './node-card.tsx';
@@ -13,7 +15,6 @@ import { PRESET_SCENARIOS } from './preset-scenarios.ts';
 import type { Sandbox } from './sandbox.ts';
 import { emptyScenario, encodeScenarioLink } from './scenario.ts';
 import { ScenarioPlayer } from './scenario-player.ts';
-import type { ScenarioTrace } from './scenario-trace.tsx';
 import type { Delivery } from './simulated-target.ts';
 import { formatSimulatedTime } from './summaries.ts';
 
@@ -21,19 +22,22 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
   const [, redraw] = useState(0);
   const [player, setPlayer] = useState(() => new ScenarioPlayer(location.hash, version));
   const [isPlaying, setPlaying] = useState(false);
-  /** Opens the scenario that the URL selects. A built-in scenario starts playing automatically. */
+  /** Opens the scenario that the URL selects. A built-in scenario plays automatically from its start. */
   const openFromUrl = (): void => {
     const opened = new ScenarioPlayer(location.hash, version);
     setPlayer(opened);
-    setPlaying(opened.preset !== null);
+    setPlaying(opened.preset !== null && opened.isAtStart);
   };
   const { sandbox } = player;
   const act = (change: () => void): void => {
     change();
-    const url = new URL(player.link, location.href).href;
-    if (url !== location.href) history.replaceState(null, '', url);
+    updateHash({ steps: player.steps || null });
     redraw((times) => times + 1);
   };
+  // Other fields are added to the fragment, so it must name the default scenario.
+  useLayoutEffect(() => {
+    if (location.hash === '') replaceHash(player.link);
+  }, [player]);
   useEffect(() => {
     addEventListener('hashchange', openFromUrl);
     return () => removeEventListener('hashchange', openFromUrl);
@@ -101,7 +105,7 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
           <code>webhook-id</code>, so that the target can ignore the duplicate.
         </p>
         <p class="quiet">
-          This link replays your actions exactly:{' '}
+          The address of this page opens this step. This link replays your actions from the start:{' '}
           <CopyButton text={new URL(player.link, location.href).href} subject="the link" />
         </p>
       </div>
@@ -112,23 +116,21 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
 
 /** A collapsible debugger that shows the trace of the current scenario. Its code is loaded when it is first opened. */
 function EmbeddedDebugger({ sandbox }: { readonly sandbox: Sandbox }) {
-  const [isOpen, setOpen] = useState(false);
-  const [code, setCode] = useState<{ readonly ScenarioTrace: typeof ScenarioTrace } | 'loading' | 'failed'>('loading');
-  useEffect(() => {
-    if (isOpen) import('./scenario-trace.tsx').then(setCode, () => setCode('failed'));
-  }, [isOpen]);
-  const content =
-    typeof code === 'object' ? (
-      <code.ScenarioTrace sandbox={sandbox} />
-    ) : (
-      <p class="quiet">{code === 'loading' ? 'Loading …' : 'The debugger could not be loaded. Reload the page.'}</p>
-    );
+  const [isOpen, setOpen] = useHashFlag('details');
   return (
-    <details class="inside" onToggle={(event) => setOpen(event.currentTarget.open)}>
+    <details class="inside" open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Details: state machines and all messages</summary>
-      {isOpen ? content : null}
+      {isOpen ? <LazyScenarioTrace sandbox={sandbox} /> : null}
     </details>
   );
+}
+
+const loadScenarioTrace = () => import('./scenario-trace.tsx');
+
+function LazyScenarioTrace({ sandbox }: { readonly sandbox: Sandbox }) {
+  const module = useModule(loadScenarioTrace);
+  if (module !== null && module !== 'failed') return <module.ScenarioTrace sandbox={sandbox} />;
+  return <p class="quiet">{module === null ? 'Loading …' : 'The debugger could not be loaded. Reload the page.'}</p>;
 }
 
 const VISIBLE_DELIVERIES_MAX = 2;

@@ -1,14 +1,21 @@
+import { parseFragment } from '../debugger/fragment.ts';
 import { PRESET_SCENARIOS, type PresetScenario } from './preset-scenarios.ts';
 import { Sandbox } from './sandbox.ts';
 import {
+  encodeMoves,
   encodeScenarioLink,
   type ParsedScenarioLink,
+  parseMoves,
   parseScenarioLink,
   type SandboxActionKind,
+  type SandboxMove,
   type SandboxScenario,
 } from './scenario.ts';
 
-type Move = { readonly what: 'next' } | { readonly what: SandboxActionKind; readonly node: number };
+const CORRUPT_STEPS = {
+  title: 'The steps of this link are corrupt or too many',
+  detail: 'The scenario opens at its start.',
+};
 
 /** Plays a sandbox scenario step by step. Stepping back replays all steps but the last, which takes milliseconds. */
 export class ScenarioPlayer {
@@ -18,16 +25,19 @@ export class ScenarioPlayer {
   sandbox: Sandbox;
   readonly #scenario: SandboxScenario;
   readonly #version: string;
-  #moves: readonly Move[] = [];
+  #moves: readonly SandboxMove[] = [];
 
   constructor(hash: string, version: string) {
     this.#version = version;
+    const fields = parseFragment(hash);
     // A URL without a fragment selects the first built-in scenario.
-    this.preset = PRESET_SCENARIOS.find(({ name }) => hash === `#${name}` || hash === '') ?? null;
+    this.preset = PRESET_SCENARIOS.find(({ name }) => fields.has(name) || hash === '') ?? null;
     const { scenario, problem } = parseScenarioLink(this.preset === null ? hash : '', version);
     this.#scenario = scenario;
-    this.problem = problem;
+    const moves = parseMoves(fields.get('steps') ?? '');
+    this.problem = moves === null ? CORRUPT_STEPS : problem;
     this.sandbox = this.#createSandbox();
+    for (const move of moves ?? []) this.#move(move);
   }
 
   #createSandbox(): Sandbox {
@@ -57,7 +67,12 @@ export class ScenarioPlayer {
     this.sandbox = this.#createSandbox();
   }
 
-  /** The URL fragment that reproduces the steps played so far. */
+  /** The value of `steps` that reopens the scenario at the current step. */
+  get steps(): string {
+    return encodeMoves(this.#moves);
+  }
+
+  /** The URL fragment that plays the scenario from its start, with the user's actions. */
   get link(): string {
     const hasUserActions = this.#moves.some(({ what }) => what !== 'next');
     return this.preset !== null && !hasUserActions
@@ -65,7 +80,7 @@ export class ScenarioPlayer {
       : encodeScenarioLink(this.sandbox.scenario, this.#version);
   }
 
-  #move(move: Move): void {
+  #move(move: SandboxMove): void {
     this.#moves = [...this.#moves, move];
     if (move.what === 'next') this.sandbox.next();
     else this.sandbox.act(move.what, move.node);

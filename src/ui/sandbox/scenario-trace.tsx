@@ -23,7 +23,7 @@ export function ScenarioTrace({ sandbox }: { readonly sandbox: Sandbox }) {
       <p class="quiet">
         This is the <a {...(isStandaloneFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this scenario.
       </p>
-      {debug.trace === null ? null : <TraceView key={debug.openCount} debug={debug} trace={debug.trace} />}
+      {debug.trace === null ? null : <TraceView key={debug.openCount} trace={debug.trace} />}
     </div>
   );
 }

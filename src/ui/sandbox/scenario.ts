@@ -1,3 +1,5 @@
+import { parseFragment } from '../debugger/fragment.ts';
+
 /**
  * A sandbox run is fully determined by a seed and by the user's actions with their simulated times. A link encodes
  * both, so it reproduces the run exactly.
@@ -68,7 +70,7 @@ export interface ParsedScenarioLink {
 
 export function parseScenarioLink(hash: string, version: string): ParsedScenarioLink {
   if (hash === '' || hash === '#') return { scenario: emptyScenario, problem: null };
-  const fields = new URLSearchParams(hash.slice(1));
+  const fields = parseFragment(hash);
   const seed = fields.get('seed') ?? '';
   if (!SEED_PATTERN.test(seed)) {
     const detail = 'Part of the URL may be missing. A new scenario was started instead.';
@@ -108,4 +110,33 @@ function parseActions(encoded: readonly string[]): readonly SandboxAction[] {
     actions.push({ atUs, what, node: Number(node) });
   }
   return actions;
+}
+
+/** One press of a button: the next step, or an action on a node. */
+export type SandboxMove = { readonly what: 'next' } | Omit<SandboxAction, 'atUs'>;
+
+/** A browser plays this many moves in a few seconds. */
+const MOVES_MAX = 1_000;
+
+/** Encodes moves, such as `3.x0.5` for three steps, a stop of the first node, and five more steps. */
+export function encodeMoves(moves: readonly SandboxMove[]): string {
+  const parts: (string | number)[] = [];
+  for (const move of moves) {
+    if (move.what !== 'next') parts.push(`${ACTION_CODES[move.what]}${move.node}`);
+    else parts.push(typeof parts.at(-1) === 'number' ? Number(parts.pop()) + 1 : 1);
+  }
+  return parts.join('.');
+}
+
+/** Returns null if the text is malformed or has too many moves. */
+export function parseMoves(text: string): readonly SandboxMove[] | null {
+  const moves: SandboxMove[] = [];
+  for (const part of text === '' ? [] : text.split('.')) {
+    const what = /^[a-z][0-2]$/.test(part) ? ACTION_BY_CODE.get(part.charAt(0)) : undefined;
+    if (what !== undefined) moves.push({ what, node: Number(part.charAt(1)) });
+    else if (/^\d{1,4}$/.test(part)) moves.push(...Array<SandboxMove>(Number(part)).fill({ what: 'next' }));
+    else return null;
+    if (moves.length > MOVES_MAX) return null;
+  }
+  return moves;
 }

@@ -69,6 +69,7 @@ test('/v1/cluster returns the documented fields and matches its schema', async (
     'retention',
     'members',
     'join_command',
+    'log_level',
   ]);
 });
 

@@ -1,4 +1,5 @@
 import { RUN_NUMBER_PATTERN, TASK_ID_PATTERN } from '../../route.ts';
+import { parseFragment } from '../fragment.ts';
 
 /** Identifies the subject of the inspector. Each kind has one or more state machines. */
 export type ActorRef =
@@ -22,7 +23,7 @@ export interface ActorLink {
 }
 
 export function parseActorLink(hash: string): ActorLink {
-  const fields = new URLSearchParams(hash.replace(/^#/, ''));
+  const fields = parseFragment(hash);
   const actor = fields.get('actor');
   const attempt = fields.get('attempt') ?? '';
   return {

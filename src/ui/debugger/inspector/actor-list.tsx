@@ -1,5 +1,4 @@
 import { CalendarClock, Globe, type LucideIcon, Play, Server } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { originOf } from '../../../tasks/callbacks/destination.ts';
 import type { RequestProblem } from '../../api/problem.ts';
 import type { Execution, ResponseOf, Task, TaskListWithRuns } from '../../api/responses.ts';
@@ -12,6 +11,8 @@ import { type LiveEvent, useReloadOnEvent } from '../../live/live-events.ts';
 import type { PageContext } from '../../page.ts';
 import { TASK_ID_PATTERN } from '../../route.ts';
 import { parseRunId } from '../../search/results.ts';
+import { changeFragment } from '../fragment.ts';
+import { useHashField } from '../use-hash.ts';
 import { type ActorRef, formatActorLink } from './actor-link.ts';
 import {
   type ActorRow,
@@ -43,7 +44,7 @@ interface ActorListProps {
 
 /** The searchable list of actors, problems first. The node searches the tasks, so the page never loads more than a few of them. */
 export function ActorList({ page, selected, members, targets }: ActorListProps) {
-  const [typed, setTyped] = useState('');
+  const [typed, setTyped] = useHashField('search');
   const text = useDebounced(typed.trim(), DEBOUNCE_MS);
   const found = useTaskSearch(page, text);
   const matches = (name: string): boolean => name.toLowerCase().includes(text.toLowerCase());
@@ -74,7 +75,7 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
   const tasks = text === '' ? mergeRows(urgent.tasks, found.tasks.map(toTaskRow)) : found.tasks.map(toTaskRow);
   const runs = text === '' ? mergeRows(urgent.runs, found.runs) : found.runs.slice(0, ROWS_MAX);
   const taskRows = [...tasks, ...runs];
-  const common = { selected, isSearch: text !== '' };
+  const common = { selected, search: typed };
   return (
     <nav class="card actor-list" aria-label="Actors">
       <input
@@ -182,11 +183,12 @@ interface ActorGroupProps {
   readonly hasMore?: boolean;
   readonly request: { readonly current: boolean; readonly problem: RequestProblem | null };
   readonly selected: ActorRef | null;
-  readonly isSearch: boolean;
+  /** The typed search, which the links keep. */
+  readonly search: string;
 }
 
 function ActorGroup(props: ActorGroupProps) {
-  const { kind, title, icon: Icon, rows, selected } = props;
+  const { kind, title, icon: Icon, rows, selected, search } = props;
   const note = describeGroup(props);
   const isStale = isLeaderless(useLastKnownStatus()) && kind !== 'node';
   return (
@@ -200,7 +202,7 @@ function ActorGroup(props: ActorGroupProps) {
         {rows.map(({ id, label, detail, suffix, state }) => (
           <li key={id}>
             <a
-              href={formatActorLink({ kind, id })}
+              href={changeFragment(formatActorLink({ kind, id }), { search: search || null })}
               title={label}
               aria-current={selected?.kind === kind && selected.id === id}
             >
@@ -219,7 +221,8 @@ function ActorGroup(props: ActorGroupProps) {
   );
 }
 
-function describeGroup({ rows, request, hasMore = false, isSearch }: ActorGroupProps): string | null {
+function describeGroup({ rows, request, hasMore = false, search }: ActorGroupProps): string | null {
+  const isSearch = search.trim() !== '';
   if (request.problem !== null)
     return request.problem.code === 'forbidden' ? 'Your token cannot read these.' : `${request.problem.title}.`;
   if (!request.current) return 'Loading …';

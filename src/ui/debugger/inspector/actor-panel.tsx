@@ -2,9 +2,10 @@ import type { ComponentChildren } from 'preact';
 import { Badge } from '../../components/badge.tsx';
 import { isLeaderless, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { escapeBidiOverrides } from '../../components/names.ts';
+import { changeFragment, parseFragment } from '../fragment.ts';
 import { describeState, Statechart } from '../statechart/statechart.tsx';
-import { replaceHash, useHash } from '../use-hash.ts';
-import { type ActorRef, formatActorLink, parseActorLink } from './actor-link.ts';
+import { updateHash, useHash } from '../use-hash.ts';
+import type { ActorRef } from './actor-link.ts';
 import { type ActorView, formatStatus, toPath } from './actor-view.ts';
 import { EventDetails } from './event-details.tsx';
 import { EventList, type EventListProps } from './event-list.tsx';
@@ -25,7 +26,8 @@ interface ActorPanelProps {
 
 /** An actor of the cluster. The URL fragment selects one of its machines, and an event with `at` and `offset`. */
 export function ActorPanel({ actor, title, views, machine, isOutdated, children }: ActorPanelProps) {
-  const fields = new URLSearchParams(useHash().slice(1));
+  const hash = useHash();
+  const fields = parseFragment(hash);
   const isStale = isLeaderless(useLastKnownStatus()) && actor.kind !== 'node';
   const view = views.find((one) => one.machine === machine) ?? views[0];
   if (view === undefined) return null;
@@ -33,10 +35,13 @@ export function ActorPanel({ actor, title, views, machine, isOutdated, children 
   const index = hasSelection
     ? findEventIndex(view.events, { at: fields.get('at'), offset: Number(fields.get('offset')) })
     : null;
+  const unselected = { actor: `${actor.kind}:${actor.id}`, machine: view.machine, at: null, offset: null, seen: null };
   const select = (next: number | null): void => {
+    const event = next === null ? undefined : view.events[next];
     const { at, offset } = toEventPosition(view.events, next ?? 0);
-    const position = next === null ? '' : `${at === null ? '' : `&at=${at}`}&offset=${offset}`;
-    replaceHash(formatActorLink(actor, view.machine, parseActorLink(location.hash).attempt ?? undefined) + position);
+    // No node stores the past transitions of a target, so the link carries the selected one.
+    const seen = actor.kind === 'target' ? `${event?.from ?? ''}:${event?.to}` : null;
+    updateHash(event === undefined ? unselected : { ...unselected, at, offset: String(offset), seen });
   };
   return (
     <MachinePanels view={view} index={index} select={select}>
@@ -47,7 +52,11 @@ export function ActorPanel({ actor, title, views, machine, isOutdated, children 
         {views.length === 1 ? null : (
           <nav class="actor-machines" aria-label="Machines">
             {views.map((one) => (
-              <a key={one.machine} href={formatActorLink(actor, one.machine)} aria-current={one === view}>
+              <a
+                key={one.machine}
+                href={changeFragment(hash, { ...unselected, machine: one.machine, attempt: null })}
+                aria-current={one === view}
+              >
                 {one.machine}{' '}
                 <span data-state-name={formatStatus(one)}>
                   {index !== null && one === view ? 'now ' : ''}

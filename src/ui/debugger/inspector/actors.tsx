@@ -11,6 +11,7 @@ import { useReloadOnEvent } from '../../live/live-events.ts';
 import type { PageContext } from '../../page.ts';
 import { runUrl, targetUrl } from '../../route.ts';
 import { describeOpenAttempt, type Sender, useSender } from '../../runs/open-attempt.ts';
+import { useHash } from '../use-hash.ts';
 import type { ActorLink, ActorRef } from './actor-link.ts';
 import { ActorPanel } from './actor-panel.tsx';
 import type { ActorEvent } from './actor-view.ts';
@@ -18,8 +19,10 @@ import { findOpenRun } from './explanations.ts';
 import { buildNodeHistory, buildNodeViews } from './node-views.ts';
 import type { MemberActors, MemberActorsResponse } from './responses.ts';
 import {
+  addLinkedEvent,
   buildTargetView,
   deriveOutageEvents,
+  findTarget,
   findTargetState,
   type TargetStates,
   toObservedEvent,
@@ -165,6 +168,14 @@ export function RunActor({ page, actor, link }: ActorProps<Extract<ActorRef, { k
   const path = `v1/tasks/${actor.taskId}`;
   const task = useFetch<Task>(page.client, path, {}, 10 * FALLBACK_INTERVAL_MS);
   const run = useFetch<Execution>(page.client, `${path}/executions/${actor.run}`, {}, FALLBACK_INTERVAL_MS);
+  // Only the history of the task says why a run ended without a result.
+  const isWithdrawn = run.value?.state === 'skipped' || run.value?.state === 'cancelled';
+  const records = useFetch<ResponseOf<'listTaskEvents'>>(
+    page.client,
+    isWithdrawn ? `${path}/events` : null,
+    {},
+    10 * FALLBACK_INTERVAL_MS,
+  );
   useReloadOnTaskEvent(page, actor.taskId, [task, run]);
   const attempts = run.value?.attempts ?? [];
   const attempt = link.attempt === null ? attempts.at(-1) : attempts.find(({ number }) => number === link.attempt);
@@ -172,9 +183,10 @@ export function RunActor({ page, actor, link }: ActorProps<Extract<ActorRef, { k
   const liveNote = useLiveNote(task.value, run.value, sender, run.value?.queued);
   if (run.problem?.status === 404)
     return <ActorPlaceholder missing="This run does not exist, or is no longer retained" />;
-  if (run.value === null || task.value === null) return <ActorPlaceholder problem={run.problem ?? task.problem} />;
+  if (run.value === null || task.value === null || (isWithdrawn && isLoading(records)))
+    return <ActorPlaceholder problem={run.problem ?? task.problem} />;
   const views = [
-    { ...buildExecutionView(run.value, task.value, sender), liveNote },
+    { ...buildExecutionView(run.value, task.value, sender, records.value?.items), liveNote },
     {
       ...buildAttemptView(attempt, sender, findAttemptTarget(task.value, run.value, attempt)),
       liveNote: attempt?.result === 'open' ? liveNote : null,
@@ -201,9 +213,10 @@ function useReloadOnTaskEvent({ events }: PageContext, taskId: string, requests:
 
 export function TargetActor({ actor, link, targets }: ActorProps & { readonly targets: FetchState<TargetStates> }) {
   const history = useRef<{ readonly state: Target['state']; readonly events: readonly ActorEvent[] } | null>(null);
+  const hash = useHash();
   if (targets.value === null) return <ActorPlaceholder problem={targets.problem} />;
   const state = findTargetState(actor.id, targets.value);
-  const target = targets.value.items.find((one) => one.target === actor.id);
+  const target = findTarget(actor.id, targets.value);
   const previous = history.current;
   if (state !== null && state !== previous?.state) {
     const events =
@@ -212,6 +225,8 @@ export function TargetActor({ actor, link, targets }: ActorProps & { readonly ta
         : [...previous.events, toObservedEvent(previous.state, state, new Date().toISOString(), target)];
     history.current = { state, events: events.slice(-EVENTS_MAX) };
   }
+  if (history.current !== null)
+    history.current = { ...history.current, events: addLinkedEvent(history.current.events, hash) };
   const view = buildTargetView(actor.id, targets.value, history.current?.events ?? []);
   return (
     <ActorPanel
@@ -221,7 +236,7 @@ export function TargetActor({ actor, link, targets }: ActorProps & { readonly ta
       machine={link.machine}
       isOutdated={targets.problem !== null}
     >
-      <a href={`./${targetUrl(actor.id)}`}>Target page</a>
+      <a href={`./${targetUrl(target?.target ?? actor.id)}`}>Target page</a>
     </ActorPanel>
   );
 }

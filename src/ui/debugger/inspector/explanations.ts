@@ -8,7 +8,7 @@ import { limitUrl } from '../../route.ts';
 import { formatHandlerMessage, formatStatus } from '../../runs/run-labels.ts';
 import { awaitsUpstream, describeUpstreamWait, isTrialRun, listUnmetUpstream } from '../../runs/upstream-wait.ts';
 import { describeHealthCause, type Subject } from '../../tasks/health-cause.ts';
-import { describeRecordActor } from '../../tasks/history-labels.ts';
+import { describeRecordActor, describeSkipReason, isMissedRunsRecord } from '../../tasks/history-labels.ts';
 import type { RunTransition } from '../statechart/run-path.ts';
 import { formatActorLink } from './actor-link.ts';
 import type { Explanation } from './actor-view.ts';
@@ -128,6 +128,7 @@ export function explainRun(
   { limit }: Task,
   target: string | null,
   sender: MemberActors | null,
+  records: readonly TaskRecord[] = [],
 ): Explanation {
   const subject = `Run ${run.run}`;
   const held = explainRateLimit(subject, sender);
@@ -174,10 +175,32 @@ export function explainRun(
           `${subject} belongs to a trial of the chain, and was ${run.state} while it waited ${describeUpstreamWait(run)}.`,
           linkToUpstreamRuns(run),
         );
-      return explain(`${subject} was ${run.state} before it finished; the run does not record the cause.`, [
+      return explain(`${subject} ${describeWithdrawal(run, records)}.`, [
         { label: 'Task history', href: formatActorLink({ kind: 'task', id: run.task_id }) },
       ]);
   }
+}
+
+const WITHDRAWING_CHANGES: Readonly<Record<string, string>> = {
+  TaskPaused: 'paused',
+  TaskPausedAsGone: 'paused',
+  TaskCancelled: 'cancelled',
+  TaskUpdated: 'updated',
+};
+
+/** Finds the cause of a skipped or cancelled run in the history of its task. */
+function describeWithdrawal({ state, scheduled_at, ended_at }: Execution, records: readonly TaskRecord[]): string {
+  const dueMs = Date.parse(scheduled_at);
+  const skip = records.findLast(
+    ({ from = '', through = '' }) => Date.parse(from) <= dueMs && dueMs <= Date.parse(through),
+  );
+  if (state === 'skipped' && skip !== undefined)
+    return isMissedRunsRecord(skip)
+      ? `was missed: ${describeSkipReason(skip.reason)}`
+      : `was skipped${describeCommand(skip)}`;
+  const change = records.findLast(({ at, type }) => at === ended_at && type in WITHDRAWING_CHANGES);
+  if (change === undefined) return `was ${state} before it finished; the history of its task does not have the cause`;
+  return `was ${state} when its task was ${WITHDRAWING_CHANGES[change.type]}${describeCommand(change)}`;
 }
 
 /** Explains a past transition of a run, with only the facts that were true at that time. */

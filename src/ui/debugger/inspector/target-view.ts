@@ -1,8 +1,10 @@
 import { parseWorkerTarget } from '../../../tasks/callbacks/receiver.ts';
 import { findTargetEvent } from '../../../tasks/lifecycle.ts';
+import { parseTargetKeys } from '../../../tasks/retries/outage.ts';
 import { describeAttemptError } from '../../../tasks/runs/attempt-errors.ts';
 import type { Target as ListedTarget, TargetList, TargetStatsResponse } from '../../api/responses.ts';
 import { pluralize } from '../../components/numbers.ts';
+import { parseFragment } from '../fragment.ts';
 import { formatActorLink } from './actor-link.ts';
 import { type ActorEvent, type ActorView, type Explanation, inState } from './actor-view.ts';
 import { describeBlocker, explain, formatTime, linkTo, linkToBlocker } from './explanations.ts';
@@ -25,9 +27,18 @@ export const toScopedTargetStates = ({ items }: Pick<TargetStatsResponse, 'items
   isScoped: true,
 });
 
+/** Returns the listed target whose outage makes the runs of this URL wait, or else the target with this name. */
+export function findTarget(name: string, { items }: Pick<TargetStates, 'items'>): Target | undefined {
+  const { origin, path } = URL.canParse(name) ? parseTargetKeys(name) : { origin: name, path: name };
+  const found = (name === origin ? [name] : [name, path, origin]).map((key) =>
+    items.find(({ target }) => target === key),
+  );
+  return found.find((one) => one !== undefined && one.state !== 'up') ?? found[0];
+}
+
 /** Returns the state of a target. The list has all targets that are not up, unless it is truncated among them. */
 export function findTargetState(name: string, { items, more, isScoped }: TargetStates): Target['state'] | null {
-  const listed = items.find(({ target }) => target === name);
+  const listed = findTarget(name, { items });
   if (listed !== undefined) return listed.state;
   if (isScoped) return items.some(({ target }) => name.startsWith(`${target}/`)) ? 'up' : null;
   return more && items.every(({ state }) => state !== 'up') ? null : 'up';
@@ -51,6 +62,18 @@ export function deriveOutageEvents(target: Target | undefined): readonly ActorEv
     : [fall, { at: null, event: 'ANSWER', from: 'down', to: 'returning', context }];
 }
 
+/** Puts the event that a link carries before the events of the current outage, unless it is one of them. */
+export function addLinkedEvent(events: readonly ActorEvent[], hash: string): readonly ActorEvent[] {
+  const fields = parseFragment(hash);
+  const at = fields.get('at');
+  const [from, to] = (fields.get('seen') ?? '')
+    .split(':')
+    .map((name) => (['up', 'down', 'returning'] as const).find((state) => state === name));
+  if (to === undefined || Number.isNaN(Date.parse(at ?? '0')) || events.some((one) => one.at === at)) return events;
+  const event = findTargetEvent(from ?? 'up', to) ?? '';
+  return [{ at, event, from: from ?? null, to, detail: 'from the link' }, ...events];
+}
+
 /** Describes a change between two polls. */
 export function toObservedEvent(from: Target['state'], to: Target['state'], at: string, target?: Target): ActorEvent {
   const event = findTargetEvent(from, to);
@@ -63,7 +86,7 @@ export function toObservedEvent(from: Target['state'], to: Target['state'], at: 
 
 export function buildTargetView(name: string, list: TargetStates, events: readonly ActorEvent[]): ActorView {
   const state = findTargetState(name, list);
-  const target = list.items.find((one) => one.target === name);
+  const target = findTarget(name, list);
   // An origin and each of its routes have separate actors.
   const related = list.items.filter(
     (other) => other.state !== 'up' && (name.startsWith(`${other.target}/`) || other.target.startsWith(`${name}/`)),

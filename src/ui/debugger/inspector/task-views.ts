@@ -130,7 +130,12 @@ function toTaskEvent(record: TaskRecord, state: string | null): ActorEvent {
   }
 }
 
-export function buildExecutionView(run: Execution, task: Task, sender: MemberActors | null = null): ActorView {
+export function buildExecutionView(
+  run: Execution,
+  task: Task,
+  sender: MemberActors | null = null,
+  records: readonly TaskRecord[] = [],
+): ActorView {
   const { current, path, isPartial } = deriveRunPath(run, task.completion);
   const actor = { kind: 'run', id: `${run.task_id}/${run.run}` } as const;
   const target = originOf(task);
@@ -149,8 +154,8 @@ export function buildExecutionView(run: Execution, task: Task, sender: MemberAct
       payload: deriveRunPayload(run, step, attempt),
       context: [...(contexts[index] ?? []), ...identity],
       why:
-        step.to === 'cancelled' && run.cancelled_by !== undefined
-          ? explainRun(run, task, target, null)
+        (step.to === 'cancelled' || step.to === 'skipped') && index === path.length - 1 && step.event !== 'REPAIR'
+          ? explainRun(run, task, target, null, records)
           : explainTransition(step, attempt, calledTarget),
     };
     if (attempt === undefined) return event;
@@ -170,6 +175,7 @@ export function buildExecutionView(run: Execution, task: Task, sender: MemberAct
       task,
       run.state === 'waiting' ? target : findAttemptTarget(task, run, run.attempts.at(-1)),
       sender,
+      records,
     ),
     events: addUpstreamWait(run, events),
     ...(isPartial ? { eventsNote: 'The oldest attempts are no longer retained.' } : {}),

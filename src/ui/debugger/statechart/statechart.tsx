@@ -1,8 +1,9 @@
 import { charts as generatedCharts } from 'virtual:statecharts';
 import { ZoomIn, ZoomOut } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useId, useLayoutEffect, useRef } from 'preact/hooks';
 import { Button } from '../../components/button.tsx';
+import { useHashFlag } from '../use-hash.ts';
 import { type ChartLayout, findArrows, getStateBounds, type LabelLayout, type MachineLayouts } from './chart-layout.ts';
 import './statechart.css';
 import type { Transition } from './transition.ts';
@@ -42,7 +43,7 @@ export interface StatechartProps {
  * user asks for them.
  */
 export function Statechart(props: StatechartProps) {
-  const [isDetailed, setDetailed] = useState(false);
+  const [isDetailed, setDetailed] = useHashFlag('guards');
   const layouts = charts.find(({ name }) => name === props.machine);
   if (layouts === undefined) return null;
   return (
@@ -65,6 +66,10 @@ function ZoomableDiagram({ children, ...props }: DiagramProps & { readonly child
   const viewport = useRef<HTMLElement>(null);
   const panHandlers = useDragToPan();
   const zoom = useZoom(viewport, chart);
+  const legend = [
+    ...(chart.groups.length > 0 ? ['An arrow from a dashed box around states applies to each of them.'] : []),
+    ...(chart.states.some(({ id }) => id === '') ? ['An arrow from “any state” applies to every state.'] : []),
+  ].join(' ');
   useLayoutEffect(() => {
     if (viewport.current !== null) scrollToState(viewport.current, chart, current);
   }, [chart, current]);
@@ -83,9 +88,7 @@ function ZoomableDiagram({ children, ...props }: DiagramProps & { readonly child
       >
         <Diagram {...props} width={zoom.width} />
       </section>
-      {chart.groups.length === 0 ? null : (
-        <p class="statechart-legend">An arrow from a dashed box applies to every state inside it.</p>
-      )}
+      {legend === '' ? null : <p class="statechart-legend">{legend}</p>}
       <div class="statechart-controls">
         {children}
         <Button kind="plain" label="Zoom out" onClick={zoom.zoomOut}>
