@@ -8,6 +8,7 @@ import { escapeBidiOverrides } from '../../components/names.ts';
 import { pluralize } from '../../components/numbers.ts';
 import { formatSentence } from '../write-warnings.tsx';
 import { type ChainPlan, type ChainRequest, planChainRequest, sendChainRequest } from './chain-requests.ts';
+import { type StepIdentity, useStepName } from './use-step-name.ts';
 
 const EXPLANATIONS: Readonly<Partial<Record<ChainRequest['kind'], string>>> = {
   trial: 'Each step runs once, after its upstream steps have succeeded. The scheduled runs still take place.',
@@ -50,7 +51,7 @@ export function ChainDialog({ client, request, onStarted, onClose }: ChainDialog
         <>
           {request.caution === null ? null : <Alert kind="warn" title={formatSentence(request.caution)} />}
           {request.resume ? <p>The task that this starts is paused, so it is resumed first.</p> : null}
-          {plan === null ? null : <Plan plan={plan} />}
+          {plan === null ? null : <Plan client={client} plan={plan} />}
           <p class="quiet">{EXPLANATIONS[request.kind]}</p>
         </>
       )}
@@ -66,11 +67,11 @@ export function ChainDialog({ client, request, onStarted, onClose }: ChainDialog
   );
 }
 
-const StepKey = ({ step }: { readonly step: { readonly id: string; readonly key: string | null } }) => (
-  <bdi class="strong">{escapeBidiOverrides(step.key ?? step.id)}</bdi>
+const StepName = ({ client, step }: { readonly client: ApiClient; readonly step: StepIdentity }) => (
+  <bdi class="strong">{escapeBidiOverrides(useStepName(client, step))}</bdi>
 );
 
-function Plan({ plan }: { readonly plan: ChainPlan }) {
+function Plan({ client, plan }: { readonly client: ApiClient; readonly plan: ChainPlan }) {
   const { steps, leftOut, warnings } = plan;
   return (
     <>
@@ -82,7 +83,7 @@ function Plan({ plan }: { readonly plan: ChainPlan }) {
           <ul class="chain-plan" aria-label="Steps to start">
             {steps.map((step) => (
               <li key={step.id}>
-                <StepKey step={step} />
+                <StepName client={client} step={step} />
                 {step.runs > 1 ? ` (${pluralize(step.runs, 'run', 'runs')})` : null}
               </li>
             ))}
@@ -94,7 +95,7 @@ function Plan({ plan }: { readonly plan: ChainPlan }) {
           <ul class="chain-left-out" aria-label="Steps that are left out">
             {leftOut.map((step) => (
               <li key={`${step.id} ${step.reason}`}>
-                <StepKey step={step} /> {escapeBidiOverrides(step.reason)}
+                <StepName client={client} step={step} /> {escapeBidiOverrides(step.reason)}
               </li>
             ))}
           </ul>

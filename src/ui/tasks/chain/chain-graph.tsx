@@ -11,6 +11,7 @@ import { useUpstreamTask } from '../upstream-task.ts';
 import { type ChainLine, layOutChain } from './chain-layout.ts';
 import { findBlockedSteps } from './chain-steps.ts';
 import { chainPollIntervalMs } from './use-chain.ts';
+import { useStepName } from './use-step-name.ts';
 
 /** Each upstream task outside the chain costs a request per poll. Any further ones are shown without their health. */
 const OUTSIDE_TASKS_READ_MAX = 20;
@@ -51,7 +52,7 @@ export function ChainGraph({ client, task, steps }: ChainGraphProps) {
                 pollIntervalMs={readBoxes.includes(box) ? chainPollIntervalMs({ steps }) : null}
               />
             ) : (
-              <Step step={box.step} isBlocked={blocked.has(box.step)} />
+              <Step client={client} step={box.step} isBlocked={blocked.has(box.step)} />
             )}
           </li>
         ))}
@@ -91,12 +92,20 @@ function StepName({ name, taskId }: { readonly name: string; readonly taskId: st
   );
 }
 
-function Step({ step, isBlocked }: { readonly step: ChainStep; readonly isBlocked: boolean }) {
-  const { id, key, name, after, run, paused } = step;
+function Step({
+  client,
+  step,
+  isBlocked,
+}: {
+  readonly client: ApiClient;
+  readonly step: ChainStep;
+  readonly isBlocked: boolean;
+}) {
+  const { id, after, run, paused } = step;
   const state = renderState(step, isBlocked);
   return (
     <>
-      <StepName name={key ?? name ?? id} taskId={id} />
+      <StepName name={useStepName(client, step)} taskId={id} />
       <span class="chain-state quiet small">
         {run === null ? (
           state
@@ -114,11 +123,12 @@ function Step({ step, isBlocked }: { readonly step: ChainStep; readonly isBlocke
   );
 }
 
-function renderState({ run, due_at, paused }: ChainStep, isBlocked: boolean): ComponentChildren {
+function renderState({ run, succeeded, due_at, paused }: ChainStep, isBlocked: boolean): ComponentChildren {
   if (isBlocked) return <Badge tone="warn">blocked</Badge>;
   // The badge of a pause needs the rest of the line.
   if (run?.awaits_upstream && !paused) return <Badge tone="idle">waiting for upstream</Badge>;
   if (run !== null) return <StateBadge state={run.state} attempts={0} />;
+  if (succeeded) return <StateBadge state="succeeded" />;
   if (due_at === null || paused) return 'no run';
   return (
     <span>

@@ -41,7 +41,7 @@ export function toAdvisedRequest(chain: Chain | null, task: Task): ChainRequest 
   const { advice, steps, time } = chain;
   const { kind, task_id: id, run, resume } = advice;
   const step = steps.find((one) => one.id === id);
-  const name = id === task.id ? null : isolateBidi(step?.key ?? step?.name ?? id);
+  const name = id === task.id ? null : isolateBidi(step?.key ?? step?.name ?? `task ${id}`);
   const labels: Readonly<Record<Advice['kind'], string>> = {
     retry: `Retry run ${run}${name === null ? '' : ` of ${name}`}`,
     resume: name === null ? 'Resume' : `Resume ${name}`,
