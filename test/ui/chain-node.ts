@@ -1,6 +1,7 @@
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { movableClock, startNode } from '../../src/embedded/embedded.ts';
 
@@ -19,10 +20,14 @@ export async function startChainNode(t: TestContext, links = NIGHTLY_CHAIN) {
   const statuses = new Map<string, number>();
   /** The keys of the steps, in the order of their requests. */
   const calls: string[] = [];
+  const requests: { readonly headers: IncomingHttpHeaders; readonly body: string }[] = [];
   const target = createServer((request, response) => {
     const key = request.url?.slice(1) ?? '';
-    calls.push(key);
-    response.writeHead(statuses.get(key) ?? 200).end();
+    void text(request).then((body) => {
+      calls.push(key);
+      requests.push({ headers: request.headers, body });
+      response.writeHead(statuses.get(key) ?? 200).end();
+    });
   }).listen(0, '127.0.0.1');
   t.after(() => target.close());
   await once(target, 'listening');
@@ -36,5 +41,5 @@ export async function startChainNode(t: TestContext, links = NIGHTLY_CHAIN) {
     ids.set(key, (await client.create({ key, callback, ...timing })).id);
   }
   const pageOf = (key: string): string => `${url}/#/tasks/${ids.get(key)}`;
-  return { url, client, clock, statuses, calls, ids, pageOf };
+  return { url, client, clock, statuses, calls, requests, ids, pageOf };
 }

@@ -176,6 +176,44 @@ describe('a chain in the dashboard', () => {
     assert.deepEqual(calls, ['prune', 'summary']);
   });
 
+  test('a first step that is cancelled and restored after a successful night needs no repair', async (t) => {
+    const { clock, calls, pageOf } = await startChainNode(t);
+    await clock.advance('121m');
+    const { page } = await openPage(t, browser, pageOf('dump'));
+    await press(page, 'More actions');
+    await press(page, 'Cancel the task');
+    const dialog = page.getByRole('dialog');
+    await dialog.getByText(/run after this one: (upload, verify|verify, upload)$/).waitFor();
+    await dialog.getByRole('button', { name: 'Cancel the task' }).click();
+    await press(page, 'Restore');
+    await page.waitForURL((url) => url.href !== pageOf('dump'));
+    for (const key of KEYS) await waitForStep(page, key, 'succeeded');
+    await mainButton(page, 'Run now').waitFor();
+    assert.equal(await page.getByRole('button', { name: /^Repair/ }).count(), 0);
+    await clock.advance('20h');
+    assertRanInOrder(calls);
+    calls.length = 0;
+    await clock.advance('4h');
+    assertRanInOrder(calls);
+  });
+
+  test('a step without a key has its name, and a new key names the tasks that lose their upstream task', async (t) => {
+    const { client, clock, calls, pageOf } = await startChainNode(t, { dump: [] });
+    const { url } = (await client.get('key:dump')).callback;
+    await client.create({ name: 'Send the report', after: ['dump'], callback: { url: `${url}-report` } });
+    await client.create({ after: ['dump'], callback: { url: `${url}-copy` } });
+    const { page } = await openPage(t, browser, pageOf('dump'));
+    await pressInPanel(page, 'Run the chain …');
+    for (const place of [page.getByRole('dialog'), panelOf(page)])
+      for (const name of ['Send the report', 'dump-copy']) await place.getByText(name).waitFor();
+    await start(page);
+    await clock.advance('1m');
+    assert.deepEqual(calls.toSorted(), ['dump', 'dump-copy', 'dump-report']);
+    await page.goto(`${pageOf('dump')}/edit`);
+    await page.getByLabel('Key', { exact: true }).fill('export');
+    await page.getByText(/run after this one: .*Send the report/).waitFor();
+  });
+
   test('a running first step has no main button, and once it is stopped and paused, that sends it again', async (t) => {
     const { url, client, clock, statuses, calls, pageOf } = await startChainNode(t);
     await client.update('key:dump', { completion: 'report', timeout: '1h' });

@@ -7,11 +7,11 @@ import type { BodyOverride, Callback } from '../task.ts';
  */
 const TEXT_TYPE = 'text/plain; charset=utf-8';
 /** Matches `application/json` and types that are based on it, such as `application/problem+json` (RFC 6839 §3.1). */
-const JSON_TYPE = /[/+]json\s*(;|$)/i;
+export const JSON_TYPE = /[/+]json\s*(;|$)/i;
 
 type Headers = Callback['headers'];
 
-function contentTypeOf(headers: Headers): string | undefined {
+export function contentTypeOf(headers: Headers): string | undefined {
   for (const name in headers) if (name.toLowerCase() === 'content-type') return headers[name];
   return undefined;
 }

@@ -5,6 +5,9 @@ import { Alert } from '../components/alert.tsx';
 import { useHasRole, useUser } from '../components/permission.tsx';
 import { formatRecipient } from './editor/alert-form.ts';
 
+/** Ends a URL that opens the editor at its alerts. */
+export const ALERTS_SECTION = '?section=alerts';
+
 /** Names the recipient for tasks without `on_failure`. Whether there is one is unknown until the user is loaded. */
 export function useDefaultRecipientLabel(): string {
   const hasDefault = useUser()?.has_default_alert;
@@ -40,7 +43,7 @@ export function MissingAlertWarning({ task }: { readonly task: Task }) {
   return (
     <Alert kind="warn" title="Nobody is alerted when this task fails">
       {isTurnedOff ? 'Its alerts are turned off.' : 'It has no alert, and the node has no --on-failure-url.'}{' '}
-      {canEdit ? <a href={`#/tasks/${task.id}/edit`}>Set up an alert</a> : null}
+      {canEdit ? <a href={`#/tasks/${task.id}/edit${ALERTS_SECTION}`}>Set up an alert</a> : null}
     </Alert>
   );
 }

@@ -1,30 +1,10 @@
 import type { BackfillResponse, Task } from '../api/responses.ts';
 import { parseDateTimeInput } from '../components/relative-time.ts';
 
-/** The request body for a manual run, and the validation error of the typed input. */
-
-export interface ManualRunRequest {
-  readonly text: string;
-  readonly problem: string | undefined;
-}
-
-/**
- * Builds a manual run request. As in the task form, JSON is sent exactly as typed, and other text is sent as a string.
- * The input of a typed job is wrapped in its envelope.
- */
-export function buildRunRequest(typed: string, job: string | null = null): ManualRunRequest {
-  const wrap = (json: string): string =>
-    `{"body":${job === null ? json : `{"job":${JSON.stringify(job)},"data":${json}}`}}`;
-  const body = typed.trim();
-  if (body === '') return { text: '{}', problem: undefined };
-  try {
-    JSON.parse(body);
-    return { text: wrap(body), problem: undefined };
-  } catch (error) {
-    const isMeantAsJson = /^[[{]/.test(body);
-    const problem = isMeantAsJson ? `is not valid JSON: ${error instanceof Error ? error.message : ''}` : undefined;
-    return { text: wrap(JSON.stringify(typed)), problem };
-  }
+/** Builds a manual run request from the JSON of its body. The input of a typed job is wrapped in its envelope. */
+export function buildRunRequest(json: string | null, job: string | null): string {
+  if (json === null) return '{}';
+  return `{"body":${job === null ? json : `{"job":${JSON.stringify(job)},"data":${json}}`}}`;
 }
 
 /** Builds a backfill request, or returns null if the inputs are not a valid range. */

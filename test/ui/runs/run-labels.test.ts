@@ -14,6 +14,7 @@ import {
   getRetryAdvice,
   startDelayMs,
 } from '../../../src/ui/runs/run-labels.ts';
+import { parseBodyInput } from '../../../src/ui/tasks/editor/body-input.ts';
 import { describeHistoryRecord, formatDueTimeRange, isMissedRunsRecord } from '../../../src/ui/tasks/history-labels.ts';
 import {
   buildBackfillRequest,
@@ -113,10 +114,11 @@ test('task history records have labels, and missed due times are flagged', () =>
 
 describe('manual runs and backfills', () => {
   test('a manual run’s body is sent as typed JSON or as a string, and invalid JSON is rejected', () => {
-    assert.deepEqual(buildRunRequest(' {"a": 1.0} '), { text: '{"body":{"a": 1.0}}', problem: undefined });
-    assert.deepEqual(buildRunRequest('a=1'), { text: '{"body":"a=1"}', problem: undefined });
-    assert.equal(buildRunRequest('').text, '{}');
-    assert.match(buildRunRequest('{"a"').problem ?? '', /not valid JSON/);
+    const parse = (body: string) => parseBodyInput({ body, bodyFormat: 'auto' }, {});
+    assert.equal(buildRunRequest(parse(' {"a": 1.0} ').json, null), '{"body":{"a": 1.0}}');
+    assert.equal(buildRunRequest(parse('a=1').json, null), '{"body":"a=1"}');
+    assert.equal(buildRunRequest(parse('').json, null), '{}');
+    assert.match(parse('{"a"').problem ?? '', /not valid JSON/);
   });
   test('a backfill range is typed in local time, validated, and sent in UTC', () => {
     const fromMs = Date.UTC(2027, 0, 1, 5, 30);

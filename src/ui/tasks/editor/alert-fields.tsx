@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { isMailUrl } from '../../../tasks/callbacks/mail-url.ts';
 import { TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
 import { ALERT_AFTER_RUNS_MAX } from '../../../tasks/limits.ts';
@@ -9,10 +9,11 @@ import { Button } from '../../components/button.tsx';
 import { InputField, SelectField, TextAreaField } from '../../components/field.tsx';
 import { scopePath } from '../../components/namespace.tsx';
 import { describeAttempt } from '../../runs/run-labels.ts';
-import { useDefaultRecipientLabel } from '../alert-recipient.tsx';
+import { ALERTS_SECTION, useDefaultRecipientLabel } from '../alert-recipient.tsx';
 import { toOnFailure } from './alert-form.ts';
+import { findErrorUnderPath } from './form-problems.ts';
 import { type AlertTest, type AlertTestResult, sendTestAlert } from './send-test-alert.ts';
-import { type FieldsProps, findErrorUnderPath } from './task-form.ts';
+import type { FieldsProps } from './task-form.ts';
 
 interface AlertFieldsProps extends FieldsProps {
   readonly client: ApiClient;
@@ -30,8 +31,14 @@ export function AlertFields({ client, namespace, form, change, problems }: Alert
   const { url = null, headers = {} } = toOnFailure(form) ?? {};
   const path = scopePath(namespace, 'v1/notifications/test');
   const test = url === null ? null : { path, url, headers, format: form.alertFormat, signature: form.signature.trim() };
+  const section = useRef<HTMLFieldSetElement>(null);
+  useEffect(() => {
+    if (!location.hash.endsWith(ALERTS_SECTION)) return;
+    section.current?.querySelector('input')?.focus();
+    section.current?.scrollIntoView({ block: 'center' });
+  }, []);
   return (
-    <fieldset class="card form-part">
+    <fieldset ref={section} class="card form-part">
       <legend>Alerts</legend>
       <InputField
         label="Send alerts to"

@@ -1,4 +1,5 @@
 import { setNewest } from '../../../lib/collections/recent-map.ts';
+import { savePreference } from '../../components/preferences.ts';
 import type { TaskForm } from './task-form.ts';
 
 /** The unsaved input of a task form, and the task values that the form started with. */
@@ -8,13 +9,17 @@ export interface TaskDraft {
   /** The version of the task being edited, or null for a new task. */
   readonly version: number | null;
   /** The last request sent and its Idempotency-Key, kept in case the response was lost. */
-  readonly sent?: { readonly path: string; readonly text: string; readonly key: string };
+  readonly sent?: { readonly path: string; readonly text: string; readonly key: string } | undefined;
+  /** The fields whose input a reload has dropped. */
+  readonly omitted?: readonly (keyof TaskForm)[] | undefined;
 }
 
-const DRAFTS_MAX = 20;
+export const DRAFTS_MAX = 20;
+/** One host may proxy several nodes under different paths. */
+export const DRAFTS_STORAGE_KEY = `xcron-drafts ${globalThis.location?.pathname.replace(/[^/]*$/, '')}`;
 const drafts = new Map<string, TaskDraft>();
 
-/** Returns the draft of the form that `formKey` identifies. Drafts are kept only in the tab's memory. */
+/** Returns the draft of the form that `formKey` identifies, from the tab's memory. */
 export const loadDraft = (formKey: string): TaskDraft | undefined => drafts.get(formKey);
 
 export function saveDraft(formKey: string, draft: TaskDraft | null): void {
@@ -37,6 +42,7 @@ export function takeSaveWarnings(taskId: string): readonly string[] {
 /** Discards all drafts, because another user may sign in. */
 export function clearDrafts(): void {
   drafts.clear();
+  savePreference(DRAFTS_STORAGE_KEY, null, 'sessionStorage');
   saveWarnings.clear();
 }
 
@@ -54,7 +60,7 @@ export interface ConcurrentChange {
  * the new value; all other fields keep the typed value.
  */
 export function rebaseDraft(
-  { form, before }: TaskDraft,
+  { form, before, omitted }: TaskDraft,
   now: TaskForm,
   version: number,
 ): { readonly draft: TaskDraft; readonly changes: readonly ConcurrentChange[] } {
@@ -65,5 +71,5 @@ export function rebaseDraft(
       return { field, was: before[field], is: now[field], mine: form[field] === before[field] ? null : form[field] };
     });
   const merged = fields.map((field) => [field, form[field] === before[field] ? now[field] : form[field]] as const);
-  return { draft: { form: Object.fromEntries(merged) as unknown as TaskForm, before: now, version }, changes };
+  return { draft: { form: Object.fromEntries(merged) as unknown as TaskForm, before: now, version, omitted }, changes };
 }

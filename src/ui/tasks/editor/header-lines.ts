@@ -12,6 +12,6 @@ export const parseHeaderLines = (lines: string): readonly (readonly [name: strin
     .map(([, name = '', value = '']) => [name, value]);
 
 export function validateHeaderLines(lines: string): string | null {
-  const invalid = lines.split('\n').find((line) => line.trim() !== '' && !/^[^:]+:/.test(line));
+  const invalid = lines.split('\n').find((line) => line.trim() !== '' && !/^\s*[^:\s]+\s*:/.test(line));
   return invalid === undefined ? null : `"${invalid.trim()}" does not have the form "name: value"`;
 }

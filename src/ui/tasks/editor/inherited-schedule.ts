@@ -1,5 +1,6 @@
-import { TASK_FIELDS, TIMING_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import { TIMING_FIELDS } from '../../../tasks/fields/task-fields.ts';
 import { INHERITED_SCHEDULE } from '../../../tasks/upstream/upstream.ts';
+import { parseList } from './list-input.ts';
 import { DEFAULT_POLICIES, type PolicyForm } from './policy-form.ts';
 
 /** How the task form treats a schedule that is inherited from an upstream task. */
@@ -18,8 +19,7 @@ export const namesInheritedSchedule = ({ schedule }: ScheduleForm): boolean =>
 /** Returns the key of the task whose schedule the form inherits, or null if it inherits none. */
 export function findScheduleSource(form: ScheduleForm): string | null {
   if (form.schedule.trim() !== '' && !namesInheritedSchedule(form)) return null;
-  const [first = null] = TASK_FIELDS.after.parseInput(form.after) as readonly string[];
-  return first;
+  return parseList(form.after)[0] ?? null;
 }
 
 /** Resets the fields that the form hides for an inherited schedule. The draft keeps them, in case it gets its own. */

@@ -2,6 +2,7 @@ import { isRecord } from '../../../lib/base/is-record.ts';
 import { formatFieldValue, getResetValue } from '../../../tasks/fields/field-codecs.ts';
 import { type FieldName, TASK_FIELD_ENTRIES, TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
 import type { Task } from '../../api/responses.ts';
+import { formatList, parseList } from './list-input.ts';
 
 /**
  * The form values of the fields defined in task-fields.ts, plus `dst`, keyed by their API names. An empty string means
@@ -47,7 +48,7 @@ export const POLICY_FIELDS: readonly Policy[] = [
       label,
       example,
       choiceLabels,
-      typed: parseInput,
+      typed: name === 'after' ? parseList : parseInput,
       // Any timeout that is typed is explicit, so the default is an empty field.
       defaultText: name === 'timeout' ? '' : formatFieldValue(field.show(undefined)),
       cleared: getResetValue(field),
@@ -65,7 +66,8 @@ export const DEFAULT_TIMEOUT_TEXT = TASK_FIELDS.timeout.show(undefined);
 
 /** Returns the form values of a task. Unset fields get their defaults. */
 export function toPolicyForm(task: Task): PolicyForm {
-  const form = formOf(({ name, defaultText }) => formatFieldValue(task[name]) || defaultText);
+  const texts = formOf(({ name, defaultText }) => formatFieldValue(task[name]) || defaultText);
+  const form = { ...texts, after: formatList(task.after ?? []) };
   const hasDefaultTimeout = task.timeout === DEFAULT_TIMEOUT_TEXT && task.timeout_kind !== 'explicit';
   return hasDefaultTimeout ? { ...form, timeout: '' } : form;
 }
@@ -79,10 +81,13 @@ export function diffPolicyFields(form: PolicyForm, before: PolicyForm): readonly
   return POLICY_FIELDS.flatMap((policy) => diffField(policy.name, valueIn(before, policy), valueIn(form, policy)));
 }
 
+/** The node replaces `expect` as a whole, and merges the other objects. */
 export const diffField = (name: string, was: unknown, is: unknown): readonly (readonly [string, string])[] =>
-  JSON.stringify(was) === JSON.stringify(is) ? [] : [[name, JSON.stringify(toMergePatch(was, is))]];
+  JSON.stringify(was) === JSON.stringify(is)
+    ? []
+    : [[name, JSON.stringify(name === 'expect' ? is : toMergePatch(was, is))]];
 
-/** Builds a JSON merge patch (RFC 7396). The node merges objects, so removed members must be set to null. */
+/** Builds a JSON merge patch (RFC 7396), in which a removed member is null. */
 function toMergePatch(was: unknown, is: unknown): unknown {
   if (!isRecord(was) || !isRecord(is)) return is;
   const removed = Object.keys(was).filter((name) => !(name in is));

@@ -15,14 +15,17 @@ import { LoadingPage } from '../../components/placeholders.tsx';
 import { TaskName } from '../../components/task-name.tsx';
 import { useTitle } from '../../components/title.ts';
 import type { PageContext } from '../../page.ts';
+import { DependentsWarning } from '../chain/dependents-warning.tsx';
 import { rescheduleIfPast, scheduleInTenMinutes, validateScheduleLength } from '../schedule-text.ts';
 import { SchedulePreview } from '../schedule-views.tsx';
 import { AlertFields } from './alert-fields.tsx';
-import { type ConcurrentChange, keepSaveWarnings, loadDraft, rebaseDraft, saveDraft, type TaskDraft } from './draft.ts';
+import { type ConcurrentChange, keepSaveWarnings, rebaseDraft, type TaskDraft } from './draft.ts';
 import { describeDefaultTimeout, formatPolicyPlaceholder, isForWorker } from './editor-defaults.ts';
+import { type FormField, findErrorUnderPath, getFieldLabel, getFieldPath, toFormProblem } from './form-problems.ts';
 import { findScheduleSource, INHERITED_POLICIES } from './inherited-schedule.ts';
 import { NextValues } from './next-values.tsx';
 import { POLICY_FIELDS } from './policy-form.ts';
+import { restoreDraft, storeDraft } from './stored-drafts.ts';
 import {
   buildCreateRequest,
   buildPreviewRequest,
@@ -30,7 +33,6 @@ import {
   type CurlRequest,
   DEFAULT_TASK_FORM,
   type FieldsProps,
-  findErrorUnderPath,
   formatCurlCommand,
   keepsAutomaticTimeout,
   type TaskForm,
@@ -112,10 +114,14 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   const { client, session, base } = page;
   const version = task?.version ?? null;
   const [{ draft, changes, isRestored }, setEditorState] = useState(() =>
-    initEditorState(loadDraft(formKey), initial, version),
+    initEditorState(restoreDraft(formKey, initial), initial, version),
   );
   const { form, before } = draft;
-  const [problem, setProblem] = useState<RequestProblem | null>(null);
+  /** The latest failure of a save, with the form that it was for. */
+  const [failure, setFailure] = useState<{ readonly problem: RequestProblem; readonly form: TaskForm } | null>(null);
+  const listEdited = (since: TaskForm) => (Object.keys(form) as FormField[]).filter((at) => form[at] !== since[at]);
+  const problem = failure && toFormProblem(failure.problem, listEdited(failure.form));
+  const omitted = draft.omitted?.filter((field) => form[field] === before[field]) ?? [];
   const [wasSubmitted, setSubmitted] = useState(false);
   const [sending, setSending] = useState(false);
   const element = useRef<HTMLFormElement>(null);
@@ -123,7 +129,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
    * The last request and its idempotency key. Resending the same request, for example after a lost response, creates
    * only one task.
    */
-  const sent = useRef(loadDraft(formKey)?.sent);
+  const sent = useRef(draft.sent);
 
   const requestOf = (of: TaskDraft) =>
     task === null ? buildCreateRequest(of.form) : buildUpdateRequest(of.form, of.before);
@@ -138,19 +144,18 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   const path = task === null ? tasks : `${tasks}/${task.id}`;
   const method = task === null ? 'POST' : 'PATCH';
   const change = (part: Partial<TaskForm>): void => {
-    const next = { ...draft, form: { ...form, ...part } };
-    saveDraft(formKey, next);
+    const next = { ...draft, form: { ...form, ...part }, sent: undefined };
+    storeDraft(formKey, next);
     setEditorState({ draft: next, changes, isRestored });
-    setProblem(null);
   };
   const startOver = (): void => {
-    saveDraft(formKey, null);
+    storeDraft(formKey, null);
     setEditorState(initEditorState(undefined, task === null ? initial : before, draft.version));
-    setProblem(null);
+    setFailure(null);
   };
 
   const finishSave = (taskId: string, warnings: readonly string[] = []): null => {
-    saveDraft(formKey, null);
+    storeDraft(formKey, null);
     // The task's page has the warnings about the schedule in its own preview.
     keepSaveWarnings(
       taskId,
@@ -165,7 +170,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
     const isRepeat = sent.current?.text === text && sent.current.path === path;
     const sending = (isRepeat ? sent.current : undefined) ?? { path, text, key: randomIdempotencyKey() };
     sent.current = sending;
-    saveDraft(formKey, { ...now, sent: sending });
+    storeDraft(formKey, { ...now, sent: sending });
     const headers: Record<string, string> =
       task === null ? { 'idempotency-key': sending.key } : { 'if-match': `"${task.id}-${now.version}"` };
     const result = await writer.send<Task>(method, path, { body: text, headers });
@@ -185,7 +190,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
     // An empty patch means that an earlier save succeeded and its response was lost.
     if (remainingPatch === '{}') return finishSave(taskId);
     if (rebased.changes.length === 0) return send(rebased.draft, remainingPatch);
-    saveDraft(formKey, rebased.draft);
+    storeDraft(formKey, rebased.draft);
     setEditorState({ ...rebased, isRestored });
     requestAnimationFrame(() => element.current?.querySelector('.other-changes')?.scrollIntoView({ block: 'center' }));
     return null;
@@ -195,10 +200,10 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
     setSubmitted(true);
     if (Object.keys(localProblems).length > 0) return focusProblem(element.current);
     setSending(true);
-    setProblem(null);
+    setFailure(null);
     const problem = await send(draft, text);
     setSending(false);
-    setProblem(problem);
+    setFailure(problem && { problem, form });
     if (problem !== null) focusProblem(element.current);
   };
 
@@ -226,21 +231,24 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
       </div>
       <div class="editor">
         <div class="editor-fields">
-          {isRestored && isChanged ? (
-            <Alert kind="quiet" title="Your draft was restored">
-              The draft is kept until you close this tab. <Button onClick={startOver}>Start over</Button>
+          {isRestored && (isChanged || omitted.length > 0) ? (
+            <Alert kind={omitted.length === 0 ? 'quiet' : 'warn'} title="Your draft was restored">
+              The draft is kept until you close this tab. A reload drops input that may contain a credential
+              {omitted.length === 0 ? '' : `, so enter this again: ${omitted.map(getFieldLabel).join(', ')}`}.{' '}
+              <Button onClick={startOver}>Start over</Button>
             </Alert>
           ) : null}
           <ScheduleField client={client} preview={preview} {...fields} />
           <CallbackFields client={client} {...fields} />
           <NameFields {...fields} hasNamespaceField={task === null && tokenNamespace === null} />
+          {task === null || form.key.trim() === before.key ? null : <DependentsWarning client={client} task={task} />}
           <AlertFields client={writer} namespace={namespace} {...fields} />
           <PolicyFields preview={preview.latest} {...fields} />
           <MorePolicies {...fields} />
           {changes.length === 0 ? null : (
             <ConcurrentChanges changes={changes} onAccept={(field, is) => change({ [field]: is })} form={form} />
           )}
-          <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
+          <ProblemAlert problem={problem} onDismiss={() => setFailure(null)} />
           <div class="buttons editor-actions">
             <Button kind="main" submits disabled={sending || (task !== null && !isChanged)}>
               {sending ? 'Sending …' : task === null ? 'Create the task' : 'Save the changes'}
@@ -264,25 +272,6 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   );
 }
 
-const FIELD_LABELS: Partial<Readonly<Record<keyof TaskForm, string>>> = {
-  url: 'URL',
-  timezone: 'Time zone',
-  backoff: 'Initial backoff',
-  backoffMax: 'Maximum backoff',
-  success_if: 'Success rule',
-  automaticTimeout: 'Automatic timeout',
-  alertTo: 'Alert recipient',
-  alertFormat: 'Alert format',
-  alertHeaders: 'Alert headers',
-  alertRecovered: 'Alert on recovery',
-  alertWaiting: 'Alert on waiting runs',
-};
-
-function fieldName(field: keyof TaskForm): string {
-  const known = FIELD_LABELS[field] ?? POLICY_FIELDS.find(({ name }) => name === field)?.label;
-  return known ?? `${field.charAt(0).toUpperCase()}${field.slice(1)}`;
-}
-
 interface ConcurrentChangesProps {
   readonly changes: readonly ConcurrentChange[];
   readonly form: TaskForm;
@@ -296,7 +285,7 @@ const ConcurrentChanges = ({ changes, form, onAccept }: ConcurrentChangesProps) 
       <ul class="records">
         {changes.map(({ field, was, is, mine }) => (
           <li key={field}>
-            <strong>{fieldName(field)}</strong> was {quoted(was)} and is now {quoted(is)}.{' '}
+            <strong>{getFieldLabel(field)}</strong> was {quoted(was)} and is now {quoted(is)}.{' '}
             {mine === null || form[field] === is ? null : (
               <>
                 Saving will overwrite it with your value.{' '}
@@ -405,7 +394,7 @@ function ScheduleField({ client, preview, form, change, problems }: ScheduleFiel
           .filter(([path]) => !['/format', '/timezone', '/after'].includes(path))
           .map(([path, message]) => (
             <p key={path} class="field-problem">
-              {path.split('/')[1]}: {message}
+              {getFieldLabel(path.split('/')[1] as FormField)}: {message}
             </p>
           ))}
       </div>
@@ -463,7 +452,11 @@ function CallbackFields({ client, form, change, problems }: FieldsProps & { read
       <TextAreaField
         label="Body"
         problem={problems['/callback/body']}
-        hint="JSON is sent exactly as you type it, and so is other text. Leave it empty to send no body."
+        hint={
+          form.bodyFormat === 'quoted'
+            ? 'This body is a JSON string. Edit it between its quotation marks.'
+            : 'JSON is sent exactly as you type it, and so is other text. Leave it empty to send no body.'
+        }
         rows={4}
         spellcheck={false}
         placeholder={'e.g. {"hello": "world"}'}
@@ -574,18 +567,11 @@ function PolicyFields({ preview, form, change, problems }: FieldsProps & { reado
   const timeoutHint = isForWorker(form)
     ? 'The lease of a worker, which its heartbeats renew.'
     : `${explanation} Allow for the longest run: after a timeout, the target may keep working while a retry starts the work again.`;
-  const policies = (
-    [
-      ['attempts', 'Attempts', '/retry/attempts'],
-      ['backoff', 'Initial backoff', '/retry/backoff'],
-      ['backoffMax', 'Maximum backoff', '/retry/backoff_max'],
-      ['timeout', 'Timeout per attempt', '/timeout'],
-    ] as const
-  ).map(([name, label, path]) => (
+  const policies = (['attempts', 'backoff', 'backoffMax', 'timeout'] as const).map((name) => (
     <InputField
       key={name}
-      label={label}
-      problem={problems[path]}
+      label={getFieldLabel(name)}
+      problem={problems[getFieldPath(name)]}
       hint={name === 'timeout' ? timeoutHint : undefined}
       placeholder={name === 'timeout' ? placeholder : undefined}
       value={form[name]}

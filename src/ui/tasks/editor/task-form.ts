@@ -4,12 +4,15 @@ import type { TaskWithBody } from '../../api/responses.ts';
 import { taskPathByKey } from '../../api/task-path.ts';
 import { validateScheduleLength } from '../schedule-text.ts';
 import { type AlertForm, toAlertForm, toOnFailure } from './alert-form.ts';
-import { formatHeaderLines, parseHeaderLines, validateHeaderLines } from './header-lines.ts';
+import { type BodyInput, toBodyInput } from './body-input.ts';
+import { type Problems, parseFormBody, validateForm } from './form-problems.ts';
+import { formatHeaderLines, parseHeaderLines } from './header-lines.ts';
 import { findScheduleSource, namesInheritedSchedule, omitInheritedFields } from './inherited-schedule.ts';
+import { formatList, parseList } from './list-input.ts';
 import { DEFAULT_POLICIES, diffField, diffPolicyFields, type PolicyForm, toPolicyForm } from './policy-form.ts';
 
 /** The values of the task form, all as text. */
-export interface TaskForm extends PolicyForm, AlertForm {
+export interface TaskForm extends PolicyForm, AlertForm, BodyInput {
   /** Empty for no namespace. It is part of the request's path, and cannot be changed later. */
   readonly namespace: string;
   readonly name: string;
@@ -21,8 +24,6 @@ export interface TaskForm extends PolicyForm, AlertForm {
   readonly method: string;
   /** One header per line, as `name: value`. */
   readonly headers: string;
-  /** The callback body: JSON, which is sent exactly as typed, any other text, or empty for no body. */
-  readonly body: string;
   readonly attempts: string;
   readonly backoff: string;
   readonly backoffMax: string;
@@ -35,12 +36,8 @@ export interface TaskForm extends PolicyForm, AlertForm {
 export interface FieldsProps {
   readonly form: TaskForm;
   readonly change: (part: Partial<TaskForm>) => void;
-  readonly problems: Readonly<Record<string, string>>;
+  readonly problems: Problems;
 }
-
-/** Returns the first error at or below a JSON Pointer. Errors for a single header or tag have their own sub-path. */
-export const findErrorUnderPath = (problems: FieldsProps['problems'], path: string): string | undefined =>
-  Object.entries(problems).find(([at]) => at === path || at.startsWith(`${path}/`))?.[1];
 
 export const keepsAutomaticTimeout = ({ timeout, automaticTimeout }: TaskForm): boolean =>
   automaticTimeout !== '' && timeout.trim() === automaticTimeout;
@@ -56,6 +53,7 @@ export const DEFAULT_TASK_FORM: TaskForm = {
   method: 'POST',
   headers: '',
   body: '',
+  bodyFormat: 'auto',
   attempts: '16',
   backoff: '1s',
   backoffMax: '20m',
@@ -69,7 +67,7 @@ interface DraftRequest {
   /** Indented JSON. The callback's body appears exactly as it was typed. */
   readonly text: string;
   /** The validation errors that the browser can detect, keyed by JSON Pointer. The node validates the rest. */
-  readonly problems: Readonly<Record<string, string>>;
+  readonly problems: Problems;
 }
 
 /**
@@ -82,10 +80,10 @@ export function buildCreateRequest(typed: TaskForm): DraftRequest {
   const { attempts, backoff, backoffMax } = DEFAULT_TASK_FORM;
   const retry = members([
     form.attempts === attempts ? null : ['attempts', formatNumber(form.attempts)],
-    form.backoff === backoff ? null : ['backoff', text(form.backoff)],
-    form.backoffMax === backoffMax ? null : ['backoff_max', text(form.backoffMax)],
+    form.backoff === backoff ? null : ['backoff', text(form.backoff.trim())],
+    form.backoffMax === backoffMax ? null : ['backoff_max', text(form.backoffMax.trim())],
   ]);
-  const tags = parseTags(form.tags);
+  const tags = parseList(form.tags);
   const headers = headerMembers(form.headers);
   const request = members([
     form.name === '' ? null : ['name', text(form.name)],
@@ -108,24 +106,27 @@ export function buildUpdateRequest(typed: TaskForm, stored: TaskForm): DraftRequ
   const form = omitInheritedFields(typed);
   const before = omitInheritedFields(stored);
   const changed = (...names: (keyof TaskForm)[]): boolean => names.some((name) => form[name] !== before[name]);
-  const removed = headerMembers(before.headers)
-    .filter(([name]) => !headerMembers(form.headers).some(([kept]) => kept.toLowerCase() === name.toLowerCase()))
+  const was = headerMembers(before.headers);
+  const is = headerMembers(form.headers);
+  const written = is.filter(([name, value]) => !was.some((old) => old[0] === name && old[1] === value));
+  const removed = was
+    .filter(([name]) => !is.some(([kept]) => kept.toLowerCase() === name.toLowerCase()))
     .map(([name]): Member => [name, 'null']);
   const callback = members([
     changed('url') ? ['url', text(form.url.trim())] : null,
     changed('method') ? ['method', text(form.method)] : null,
-    changed('headers') ? ['headers', [...headerMembers(form.headers), ...removed]] : null,
-    changed('body') ? ['body', form.body.trim() === '' ? 'null' : bodyOf(form.body)] : null,
+    changed('headers') ? ['headers', [...written, ...removed]] : null,
+    changed('body') ? ['body', parseFormBody(form).json ?? 'null'] : null,
   ]);
   const retry = members([
     changed('attempts') ? ['attempts', formatNumber(form.attempts)] : null,
-    changed('backoff') ? ['backoff', text(form.backoff)] : null,
-    changed('backoffMax') ? ['backoff_max', text(form.backoffMax)] : null,
+    changed('backoff') ? ['backoff', text(form.backoff.trim())] : null,
+    changed('backoffMax') ? ['backoff_max', text(form.backoffMax.trim())] : null,
   ]);
   const request = members([
     changed('name') ? ['name', form.name === '' ? 'null' : text(form.name)] : null,
     changed('key') ? ['key', form.key.trim() === '' ? 'null' : text(form.key.trim())] : null,
-    changed('tags') ? ['tags', textList(parseTags(form.tags))] : null,
+    changed('tags') ? ['tags', textList(parseList(form.tags))] : null,
     changed('schedule') ? ['schedule', text(form.schedule.trim())] : null,
     changed('timezone') ? ['timezone', form.timezone === '' ? 'null' : text(form.timezone)] : null,
     callback.length === 0 ? null : ['callback', callback],
@@ -135,7 +136,7 @@ export function buildUpdateRequest(typed: TaskForm, stored: TaskForm): DraftRequ
     confirmVariables(form, before),
     changed('automaticTimeout') ? ['timeout_kind', text('explicit')] : null,
   ]);
-  return { text: formatMembers(request), problems: validateForm(form) };
+  return { text: formatMembers(request), problems: validateForm(form, before) };
 }
 
 /** A request that names `variables` may add any placeholder, so an unchanged value is sent only if it is confirmed. */
@@ -180,13 +181,13 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
     namespace: task.namespace ?? '',
     name: task.name ?? '',
     key: task.key ?? '',
-    tags: task.tags.join(', '),
+    tags: formatList(task.tags),
     schedule: task.schedule,
     timezone: task.timezone ?? '',
     url: callback.url,
     method: callback.method,
     headers: formatHeaderLines(callback.headers),
-    body: task.bodyText ?? '',
+    ...toBodyInput(task.bodyText, callback.headers),
     attempts: String(retry.attempts),
     backoff: retry.backoff,
     backoffMax: retry.backoff_max,
@@ -197,41 +198,6 @@ export function toTaskForm(task: TaskWithBody): TaskForm {
   };
 }
 
-function validateForm(form: TaskForm): Readonly<Record<string, string>> {
-  const problems: Record<string, string> = {};
-  if (form.schedule.trim() === '') problems['/schedule'] = 'enter a cron expression, an interval or a timestamp';
-  if (namesInheritedSchedule(form) && findScheduleSource(form) === null)
-    problems['/schedule'] = 'name an upstream task under “Runs after”, or enter a schedule';
-  const length = validateScheduleLength(form.schedule);
-  if (length !== null) problems['/schedule'] = length;
-  // A URL would resolve `.` and `..`, and the task would be created in no namespace.
-  if (form.namespace.startsWith('.')) problems['/namespace'] = 'must begin with a letter or a digit';
-  if (form.url.trim() === '') problems['/callback/url'] = 'enter the URL to call';
-  const headerProblem = validateHeaderLines(form.headers);
-  if (headerProblem !== null) problems['/callback/headers'] = headerProblem;
-  const alertProblem = toOnFailure(form)?.url == null ? null : validateHeaderLines(form.alertHeaders);
-  if (alertProblem !== null) problems['/on_failure/headers'] = alertProblem;
-  if (!/^[0-9]+$/.test(form.attempts)) problems['/retry/attempts'] = 'must be a whole number';
-  // A body that starts with a bracket or brace is meant to be JSON.
-  const problem = /^\s*[[{]/.test(form.body) ? jsonErrorOf(form.body) : null;
-  if (problem !== null) problems['/callback/body'] = `is not valid JSON: ${problem}`;
-  const ruleProblem = form.success_if.trim() === '' ? null : jsonErrorOf(form.success_if);
-  if (ruleProblem !== null) problems['/success_if'] = `is not valid JSON: ${ruleProblem}`;
-  return problems;
-}
-
-function jsonErrorOf(body: string): string | null {
-  try {
-    JSON.parse(body);
-    return null;
-  } catch (error) {
-    return error instanceof Error ? error.message : '';
-  }
-}
-
-/** Text that is not JSON is sent as a JSON string. */
-const bodyOf = (typed: string): string => (jsonErrorOf(typed) === null ? typed.trim() : text(typed));
-
 /**
  * One member of the request JSON. The JSON is assembled as text so that the callback body stays exactly as typed,
  * including `1.0`, key order and long numbers. A string value is already JSON text.
@@ -240,7 +206,7 @@ type Member = readonly [name: string, value: string | readonly Member[]];
 
 const text = (value: string): string => JSON.stringify(value);
 const textList = (values: readonly string[]): string => `[${values.map(text).join(', ')}]`;
-const formatNumber = (value: string): string => (/^[0-9]+$/.test(value) ? String(Number(value)) : text(value));
+const formatNumber = (value: string): string => (/^\s*\d+\s*$/.test(value) ? String(Number(value)) : text(value));
 const members = (given: readonly (Member | null)[]): readonly Member[] => given.filter((member) => member !== null);
 
 function formatMembers(given: readonly Member[], indent = ''): string {
@@ -254,22 +220,14 @@ function formatMembers(given: readonly Member[], indent = ''): string {
 }
 
 function callbackMembers(form: TaskForm, headers: readonly Member[] | null): readonly Member[] {
+  const body = parseFormBody(form).json;
   return members([
     ['url', text(form.url.trim())],
     form.method === DEFAULT_TASK_FORM.method ? null : ['method', text(form.method)],
     headers === null ? null : ['headers', headers],
-    form.body.trim() === '' ? null : ['body', bodyOf(form.body)],
+    body === null ? null : ['body', body],
   ]);
 }
-
-const parseTags = (tags: string): readonly string[] => [
-  ...new Set(
-    tags
-      .split(',')
-      .map((tag) => tag.trim())
-      .filter((tag) => tag !== ''),
-  ),
-];
 
 const headerMembers = (headers: string): readonly Member[] =>
   parseHeaderLines(headers).map(([name, value]) => [name, text(value)]);

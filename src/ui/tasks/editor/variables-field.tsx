@@ -1,7 +1,10 @@
 import { TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
+import { Alert } from '../../components/alert.tsx';
 import { Button } from '../../components/button.tsx';
 import { SelectField } from '../../components/field.tsx';
+import { formatSentence } from '../write-warnings.tsx';
 import { isForWorker } from './editor-defaults.ts';
+import { describeLiteralPlaceholder } from './form-problems.ts';
 import type { FieldsProps } from './task-form.ts';
 
 const toVariable = (name: string): string => `\${run.${name}}`;
@@ -35,6 +38,7 @@ const Reference = () => (
 /** Selects where the variables of the callback are replaced, and names them. */
 export function VariablesField({ form, change, problems }: FieldsProps) {
   const isOff = form.variables === 'off';
+  const literal = form.confirmedVariables === form.variables ? undefined : describeLiteralPlaceholder(form);
   const problem = problems['/variables'];
   // A worker takes no variables. The field stays visible if it is set, so that it can be cleared.
   if (isForWorker(form) && isOff && problem === undefined) return null;
@@ -53,7 +57,8 @@ export function VariablesField({ form, change, problems }: FieldsProps) {
           </option>
         ))}
       </SelectField>
-      {problem?.startsWith('is required') ? (
+      {literal === undefined || problem !== undefined ? null : <Alert kind="warn" title={formatSentence(literal)} />}
+      {(problem ?? literal)?.includes('would be sent literally') ? (
         <div class="buttons">
           <Button onClick={() => change({ confirmedVariables: form.variables })}>Send the text as it is</Button>
         </div>

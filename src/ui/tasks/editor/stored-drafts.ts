@@ -1,0 +1,54 @@
+/** Keeps drafts across a reload. The browser writes its storage to disk, so a possible credential is left out (I11). */
+
+import { tryParseJson } from '../../../lib/text/try-parse-json.ts';
+import { maskUrlCredentials, maskValue } from '../../../tasks/notifications/masked-definition.ts';
+import { loadPreference, savePreference } from '../../components/preferences.ts';
+import { DRAFTS_MAX, DRAFTS_STORAGE_KEY, loadDraft, saveDraft, type TaskDraft } from './draft.ts';
+import type { FormField } from './form-problems.ts';
+import { parseHeaderLines, validateHeaderLines } from './header-lines.ts';
+import type { TaskForm } from './task-form.ts';
+
+/** Has only the fields that the user has changed. */
+interface StoredDraft extends Omit<TaskDraft, 'form' | 'before'> {
+  readonly form: Partial<TaskForm>;
+  readonly before: Partial<TaskForm>;
+}
+
+const isMasked = (name: string, value: string): boolean => maskValue(name, value) !== value;
+
+/** Stricter than the masks for viewers, which spare a callback's path and its body, and unfinished input. */
+function mayHoldCredential(field: string, text: string): boolean {
+  if (field === 'headers' || field === 'alertHeaders')
+    return validateHeaderLines(text) !== null || parseHeaderLines(text).some(([name, value]) => isMasked(name, value));
+  if (field === 'body') return isMasked(text, text);
+  if (field !== 'url' && field !== 'alertTo' && field !== 'on_success') return false;
+  if (!/^(?:https?|xcron):\/\//i.test(text)) return /[/?]/.test(text);
+  return maskUrlCredentials(text, field !== 'url') !== text || isMasked('', text);
+}
+
+function toStoredDraft({ form, before, version, sent, omitted = [] }: TaskDraft): StoredDraft {
+  const changed = (Object.keys(form) as FormField[]).filter((field) => form[field] !== before[field]);
+  const secret = changed.filter((field) => mayHoldCredential(field, form[field]));
+  const kept = changed.filter((field) => !secret.includes(field));
+  const pick = (from: TaskForm) =>
+    Object.fromEntries(kept.flatMap((field) => (mayHoldCredential(field, from[field]) ? [] : [[field, from[field]]])));
+  const isPublic = !Object.entries(form).some(([field, text]) => mayHoldCredential(field, text));
+  const missing = [...omitted.filter((field) => !changed.includes(field)), ...secret];
+  return { form: pick(form), before: pick(before), version, omitted: missing, ...(isPublic && sent && { sent }) };
+}
+
+const readStorage = (): Readonly<Record<string, StoredDraft>> =>
+  (tryParseJson(loadPreference(DRAFTS_STORAGE_KEY, 'sessionStorage') ?? '') ?? {}) as Record<string, StoredDraft>;
+
+/** After a reload, `initial` has the fields that were not stored. */
+export function restoreDraft(formKey: string, initial: TaskForm): TaskDraft | undefined {
+  const stored = loadDraft(formKey) ?? readStorage()[formKey];
+  return stored && { ...stored, form: { ...initial, ...stored.form }, before: { ...initial, ...stored.before } };
+}
+
+export function storeDraft(formKey: string, draft: TaskDraft | null): void {
+  saveDraft(formKey, draft);
+  const others = Object.entries(readStorage()).filter(([key]) => key !== formKey);
+  const all = draft === null ? others : [...others, [formKey, toStoredDraft(draft)]];
+  savePreference(DRAFTS_STORAGE_KEY, JSON.stringify(Object.fromEntries(all.slice(-DRAFTS_MAX))), 'sessionStorage');
+}
