@@ -63,11 +63,40 @@ test('a bulk write orders its tasks, and limits the ancestors from both ends of 
   assert.deepEqual(await resultsOf(chain, false), ['refused', ...created]);
   await put('root', { schedule: NIGHTLY });
   await assert.rejects(client().update({ key: 'step-0' }, { after: ['root'] }), /at most 100 tasks/);
-  const cycle = [
-    { ...toTask('x', { after: ['y'] }), key: 'x' },
-    { ...toTask('y', { after: ['x'] }), key: 'y' },
-  ];
-  for (const dryRun of [true, false]) assert.deepEqual(await resultsOf(cycle, dryRun), ['refused', 'refused']);
+});
+
+test('a bulk write names a cycle as the cause, for its members only', async (t) => {
+  const { put, client, toTask } = await startLinkedTasks(t);
+  await put('stored', { schedule: NIGHTLY });
+  const links = {
+    behind: ['z'],
+    last: ['behind'],
+    x: ['y', 'free'],
+    y: ['z'],
+    z: ['x'],
+    free: ['stored'],
+    self: ['self'],
+  };
+  const tasks = Object.entries(links).map(([key, after]) => ({ ...toTask(key, { after }), key }));
+  for (const dryRun of [true, false]) {
+    const results = await client().putAll(tasks, { dryRun });
+    const causes = results.map(
+      ({ result, error }) => /cycle|itself|has the key/.exec(error?.detail ?? error?.message)?.[0] ?? result,
+    );
+    assert.deepEqual(causes, ['has the key', 'has the key', 'cycle', 'cycle', 'cycle', 'created', 'itself']);
+  }
+});
+
+test('a very long `after` is told its own limit', async (t) => {
+  const { url, toTask } = await startLinkedTasks(t);
+  const task = toTask('a', { after: Array.from({ length: 3_000 }, (_, at) => `key-${at}`) });
+  for (const [path, body] of [
+    ['tasks', task],
+    ['tasks/bulk', { tasks: [task] }],
+  ]) {
+    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
+    assert.match(await (await fetch(`${url()}/v1/${path}`, request)).text(), /\/after must have at most 20 items/);
+  }
 });
 
 test('a dry run checks links against the tasks that its earlier items would write', async (t) => {

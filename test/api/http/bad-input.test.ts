@@ -273,7 +273,7 @@ test('validation reports all invalid fields in one response, up to a limit', asy
 for (const [name, text, path] of OVERSIZED_BODIES) {
   test(`a body with ${name} is rejected before its members are validated`, async () => {
     const response = await createTestServer().inject('POST', '/v1/tasks', { text });
-    assertProblem(response, 'validation_failed', path, /at most 64 members/);
+    assertProblem(response, 'validation_failed', path, path === '/tags' ? /at most 20 items/ : /too many members/);
     assert.equal((jsonBodyOf(response).errors as unknown[]).length, 1);
   });
 }

@@ -17,6 +17,13 @@ export interface JsonBody {
 }
 
 /** The gzip magic number (RFC 1952 §2.3.1). */
+/** What a route declares about its body. */
+interface BodyRules {
+  readonly isBulk?: boolean;
+  readonly body?: object;
+  readonly bodyLimits?: { readonly members?: number };
+}
+
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 const GZIP_MESSAGE = 'the body is compressed with gzip: send it uncompressed';
 
@@ -27,8 +34,7 @@ const GZIP_MESSAGE = 'the body is compressed with gzip: send it uncompressed';
  */
 export function parseJsonBody(
   bytes: Buffer,
-  isBulk = false,
-  membersMax = JSON_MEMBERS_MAX,
+  { isBulk, body: schema, bodyLimits }: BodyRules = {},
 ): Result<JsonBody, ApiError> {
   if (bytes.length === 0) return refused(apiError('body_missing', 'Send a JSON object as the body.'));
   const text = decodeText(bytes);
@@ -48,12 +54,8 @@ export function parseJsonBody(
   } catch {
     return refused(apiError('json_malformed', describeJsonError(text)));
   }
-  const oversizedPath = isBulk ? null : searchOversized(value, 'body', 1, membersMax);
-  if (oversizedPath !== null) {
-    const message = `must have at most ${membersMax} members`;
-    return refused(fieldError('validation_failed', oversizedPath, message));
-  }
-  return ok({ text, value });
+  const oversized = isBulk ? null : checkMemberCounts(value, schema, 'body', bodyLimits?.members);
+  return oversized === null ? ok({ text, value }) : refused(oversized);
 }
 
 function describeInvalidUtf8(text: string, at: number): string {
@@ -68,12 +70,29 @@ function describeInvalidUtf8(text: string, at: number): string {
 const VALIDATED_DEPTH = 3;
 
 /**
- * Returns the path of an array or object with more members than any schema allows, or null. This runs before schema
+ * Refuses an array or object with more members than any schema allows, and names its limit in `schema`. This runs before schema
  * validation, because reporting 80,000 invalid items individually would block the event loop for too long (invariant
  * I10).
  */
-export const findOversizedContainer = (value: unknown, payloadField = 'body'): string | null =>
-  searchOversized(value, payloadField, 1, JSON_MEMBERS_MAX);
+export function checkMemberCounts(
+  value: unknown,
+  schema: unknown,
+  payloadField = 'body',
+  membersMax = JSON_MEMBERS_MAX,
+): ApiError | null {
+  const path = searchOversized(value, payloadField, 1, membersMax);
+  if (path === null) return null;
+  type Limits = { readonly maxItems?: number; readonly properties?: Readonly<Record<string, Limits>> } | undefined;
+  const maxItems = path
+    .split('/')
+    .slice(1)
+    .reduce((outer, name) => outer?.properties?.[name], schema as Limits)?.maxItems;
+  return fieldError(
+    'validation_failed',
+    path,
+    maxItems === undefined ? 'has too many members' : `must have at most ${maxItems} items`,
+  );
+}
 
 /** Returns the path relative to `value`. The path is built only on failure, to keep valid requests fast. */
 function searchOversized(

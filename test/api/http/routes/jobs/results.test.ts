@@ -22,7 +22,7 @@ async function start(t: TestContext, count: number, names = ['n1']) {
     const node = { read, watchTask: at.node.watchTask };
     const runWaiting = async (wait) => isAdmitted && wait(new AbortController().signal).then(() => true);
     const { isBulk, bodyLimits } = awaitJobsRoute;
-    const body = parseJsonBody(Buffer.from(JSON.stringify({ jobs: awaited })), isBulk, bodyLimits?.members);
+    const body = parseJsonBody(Buffer.from(JSON.stringify({ jobs: awaited })), { isBulk, bodyLimits });
     assert.ok(body.ok);
     const request = { params: {}, query: { wait: '20s' }, headers: {}, json: body.value, runWaiting };
     const pending = { response: undefined };
