@@ -90,7 +90,7 @@ function failureNotificationBody(): string | null {
 }
 
 test('the client’s handwritten types match the API schemas and notification bodies', async (t) => {
-  const { schemas } = buildOpenApiDocument(BASE_ROUTES, '', '').components;
+  const { schemas } = (await buildOpenApiDocument(BASE_ROUTES, '', '')).components;
   const lines = Object.entries(schemas).map(([name, schema]) => `type ${name} = ${typeOf(schema as Schema)};`);
   const compare = (clientType: string, apiType: string): void => {
     lines.push(

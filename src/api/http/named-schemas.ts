@@ -90,7 +90,7 @@ export function buildNamedSchemas(routes: readonly ApiRoute[]): NamedSchemas {
   const replaceWithRefs = (value: unknown, isDefinition = false): unknown => {
     if (typeof value !== 'object' || value === null) return value;
     if (Array.isArray(value)) return value.map((item) => replaceWithRefs(item));
-    const name = isDefinition ? undefined : names.get(JSON.stringify(value));
+    const name = isDefinition || !('properties' in value) ? undefined : names.get(JSON.stringify(value));
     if (name !== undefined) return { $ref: `#/components/schemas/${name}` };
     return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, replaceWithRefs(inner)]));
   };

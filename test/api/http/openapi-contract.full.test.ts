@@ -122,8 +122,8 @@ interface OpenApiDocument {
 }
 
 /** Returns the exact document. The published one omits the constraints that break generated clients. */
-const readDocument = ({ http }: TestServer): readonly DocumentedRoute[] =>
-  listRoutes(buildOpenApiDocument(http.routes, '', '') as OpenApiDocument);
+const readDocument = async ({ http }: TestServer): Promise<readonly DocumentedRoute[]> =>
+  listRoutes((await buildOpenApiDocument(http.routes, '', '')) as OpenApiDocument);
 
 const readPublishedDocument = async ({ inject }: TestServer): Promise<readonly DocumentedRoute[]> =>
   listRoutes((await inject('GET', '/openapi.json')).json as OpenApiDocument);
@@ -243,7 +243,7 @@ randomizedTest('the server accepts requests that /openapi.json allows and reject
   });
   const mismatches: string[] = [];
   let requestCount = 0;
-  for (const one of readDocument(server)) {
+  for (const one of await readDocument(server)) {
     const { method, path, parameters = [], requestBody } = one;
     const checks = parameters.map(({ schema }) => Compile(schema as TSchema));
     const bodyCheck = Compile((requestBody?.content['application/json'].schema ?? {}) as TSchema);
@@ -282,7 +282,7 @@ randomizedTest('the server accepts requests that /openapi.json allows and reject
 
 test('/openapi.json and the server both allow a deadline for a worker task but not for an HTTP task', async () => {
   const server = createTestServer();
-  const described = readDocument(server);
+  const described = await readDocument(server);
   const body = described.find(({ method, path }) => method === 'POST' && path === '/v1/tasks')?.requestBody;
   const check = Compile(body?.content['application/json'].schema as unknown as TSchema);
   for (const [url, status] of [
@@ -364,7 +364,7 @@ randomizedTest('the published document allows every body that the exact one allo
   const server = createTestServer();
   const published = await readPublishedDocument(server);
   const rejected: string[] = [];
-  for (const [index, { method, path, requestBody }] of readDocument(server).entries()) {
+  for (const [index, { method, path, requestBody }] of (await readDocument(server)).entries()) {
     if (requestBody === undefined) continue;
     const { schema } = requestBody.content['application/json'];
     const exactCheck = Compile(schema as TSchema);
