@@ -161,7 +161,7 @@ const normalizedJobKey = ({ schedule, ...rest }: ImportedJob): string =>
 export const normalizeSchedule = (schedule: string): string =>
   schedule.toLowerCase().replace(/(?<![\d.])0+(?=\d)/g, '');
 
-/** Up to this many lines, tasks are searched by name. For more lines, listing all tasks is faster. */
+/** Up to this many lines, tasks are searched by name. For more lines, listing all schedules is faster. */
 const NAME_SEARCH_LINES_MAX = 20;
 const IMPORT_KEY_PATTERN = /^(?:(?:crontab|cronjob|timer)-[0-9a-f]{32})?$/;
 
@@ -174,7 +174,7 @@ async function fetchImportedTasks(
   const commands = lines.flatMap(({ job, earlierJob }) => [job.command, earlierJob.command]);
   const names = lines.length > NAME_SEARCH_LINES_MAX ? [undefined] : new Set(commands.map(deriveTaskName));
   for (const name of names) {
-    const failure = await forEachTask(client, { name }, (item) => {
+    const failure = await forEachTask(client, { name, recurring: 'true' }, (item) => {
       const task = toImportedTask(item);
       if (task.url === url && IMPORT_KEY_PATTERN.test(task.key) && !wasPruned(task)) imported.set(task.id, task);
     });

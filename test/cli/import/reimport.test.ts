@@ -369,3 +369,13 @@ test('reimporting does not report fields that the user set on the task and the l
   assert.equal((await runCliInProcess(['task', 'pause', id, '--server', server])).code, 0);
   assert.equal((await run('@daily a\n', '--timezone', 'UTC')).err, '');
 });
+
+test('an import of many new lines downloads no one-time task', async (t) => {
+  const { api, run } = await setUpImport(t);
+  await api.inject('POST', '/v1/jobs', { json: { jobs: [{ app: 'shop', job: 'mail' }] } });
+  const read = t.mock.method(api.node, 'read');
+  const { code } = await run(Array.from({ length: 21 }, (_, at) => `${at} 4 * * * /bin/job-${at}\n`).join(''));
+  const lists = read.mock.calls.filter(({ arguments: [name] }) => name === 'tasks' || name === 'taskSummaries');
+  const listed = await Promise.all(lists.map(async ({ result }) => (await result).value));
+  assert.deepEqual([code, lists.length > 0, listed.flat()], [0, true, []]);
+});
