@@ -3,18 +3,21 @@ import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import type { SchedulerNode } from '../../../../node/api.ts';
 import type { DeadLetter, RunFailure } from '../../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
-import { parseWorkerTarget, resolveCallbackUrl } from '../../../../tasks/callbacks/receiver.ts';
-import { getTargetOrigin } from '../../../../tasks/callbacks/target-filter.ts';
+import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
 import { DELIVERY_GUARANTEES } from '../../../../tasks/fields/choices.ts';
 import { matchesNameFilter, type NameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { ERROR_TYPE_CHARS_MAX } from '../../../../tasks/limits.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
-import type { TaskSummary } from '../../../../tasks/task-summary.ts';
+import type { DefinitionSummary, TaskSummary } from '../../../../tasks/task-summary.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';
 import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import { decodeDeadLetterCursor, EXECUTION_PAGE_LIMITS, parsePageQuery } from '../../requests/pagination.ts';
-import { NAME_FILTER_PARAMETERS } from '../../requests/run-filter-parameters.ts';
+import {
+  NAME_FILTER_PARAMETERS,
+  parseTargetParameter,
+  TARGET_PARAMETER,
+} from '../../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
 import { enumSchema, instantSchema } from '../../requests/task-schema.ts';
@@ -27,7 +30,7 @@ export const FAILURE_FILTER_PARAMETERS = {
   task_id: Type.Optional(Type.String({ maxLength: 19, description: 'Runs of this task.' })),
   tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
   ...NAME_FILTER_PARAMETERS,
-  target: optionalText(200, 'Runs whose callback URL begins with this text.'),
+  target: TARGET_PARAMETER,
   reason: optionalText(
     100,
     'Runs whose last attempt ended with this HTTP status or error, such as `500` or `timeout`.',
@@ -64,22 +67,34 @@ export function matchesFailureFilter(
   }: Omit<FailureFilter, keyof NameFilter> & NameFilter,
 ): boolean {
   const { taskId, definition } = task;
-  const { namespace, callback } = definition;
   return (
     (task_id === undefined || taskId === task_id) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
     matchesNameFilter(definition, { app, job, name, wholeName }) &&
-    // The URL is already masked for the caller, so the path of a notification counts too.
-    (target === undefined || resolveCallbackUrl({ namespace, callback }).startsWith(target)) &&
+    (target === undefined || callsTarget(definition, target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || destinationOf(definition).target === origin)
   );
 }
 
-/** As a prefix, `xcron://shop` also selects `xcron://shop.eu` of another namespace, which is too wide for a deletion. */
-export function narrowToWorker(filter: FailureFilter): FailureFilter {
-  const { target } = filter;
-  return target !== undefined && parseWorkerTarget(target) ? { origin: getTargetOrigin(target), ...filter } : filter;
+/** The URL is already masked for the caller, so the path of a notification and a query count too. */
+function callsTarget(definition: DefinitionSummary, target: string): boolean {
+  const { namespace, callback } = definition;
+  const [location = '', query] = target.split(/(?=\?)/, 2);
+  if (query !== undefined && !`${URL.parse(callback.url)?.search}&`.startsWith(`${target.slice(location.length)}&`))
+    return false;
+  return matchesTarget(location, definition) || matchesTarget(location, { namespace, callback });
+}
+
+/** Normalizes `target` as the list of runs does. Its query stays, because a retry without it would select more runs. */
+export function parseFailureFilter(filter: FailureFilter): Result<FailureFilter, ApiError> {
+  const target = parseTargetParameter(filter.target);
+  if (!target.ok) return target;
+  return ok(
+    target.value === undefined
+      ? filter
+      : { ...filter, target: `${target.value}${URL.parse(filter.target ?? '')?.search}` },
+  );
 }
 
 export const formatFailureReason = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
@@ -132,6 +147,8 @@ export async function scanFailures(
   if (!page.ok) return page;
   const range = parseFailureRange(query);
   if (!range.ok) return range;
+  const filter = parseFailureFilter(query);
+  if (!filter.ok) return filter;
   const { limit, after } = page.value;
   const consistency = parseConsistency(query);
   let below = after ?? range.value.below;
@@ -141,7 +158,11 @@ export async function scanFailures(
     const { rows, through } = read.value;
     for (const { row: failure, task } of rows) {
       if (failure.endedAtMs < range.value.fromMs) return ok(null);
-      if (matchesLastAttempt(query, failure) && matchesFailureFilter(task, query) && !visit(failure, task, limit))
+      if (
+        matchesLastAttempt(query, failure) &&
+        matchesFailureFilter(task, filter.value) &&
+        !visit(failure, task, limit)
+      )
         return ok(below);
       below = failure;
     }

@@ -44,7 +44,7 @@ import {
   formatFailureReason,
   matchesFailureFilter,
   matchesLastAttempt,
-  narrowToWorker,
+  parseFailureFilter,
   parseFailureRange,
   scanFailures,
 } from './failure-filter.ts';
@@ -266,7 +266,9 @@ function createBulkHandler(type: RunCommandType) {
     const { all = false, ...criteria } = filter;
     if (Object.keys(criteria).length === 0 && !all)
       return fieldError('validation_failed', '/filter', 'must select runs, or be {"all": true}');
-    const taskFilter = { ...(type === 'DiscardRun' ? narrowToWorker(filter) : filter), ...toNameFilter(filter) };
+    const parsed = parseFailureFilter(filter);
+    if (!parsed.ok) return parsed.error;
+    const taskFilter = { ...parsed.value, ...toNameFilter(filter) };
     const range = parseFailureRange(filter);
     if (!range.ok) return range.error;
     const { fromMs } = range.value;

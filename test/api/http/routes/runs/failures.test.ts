@@ -66,3 +66,36 @@ test('a bulk retry gives the reason for each dead letter that it skips', async (
   assert.deepEqual([matched, done, refused, skipped.length], [1, 0, undefined, 1]);
   assert.deepEqual([skipped[0].task_id, skipped[0].error.code], [id, 'task_finished']);
 });
+
+test('`target` selects the same runs among dead letters as among all runs, and ends at a boundary', async () => {
+  const server = createTestServer();
+  const urls = [
+    'http://a:1812/orders/7?shop=1',
+    'http://a:1812/orders/8?shop=12',
+    'http://a:1812/orders-old',
+    'http://a:18123/',
+  ];
+  for (const url of urls) await createFailedTask(server, 'a', url);
+  const discard = (target: string) =>
+    server.inject('POST', '/v1/dead-letters/discard', { json: { filter: { target }, dry_run: true } });
+  const count = async (path: string, target: string) =>
+    jsonBodyOf(await server.inject('GET', `/v1/${path}?target=${encodeURIComponent(target)}`)).items.length;
+  const expected = {
+    'http://a:1812': 3,
+    'HTTP://A:1812/': 3,
+    'http://a:1812/orders': 2,
+    'http://a:1812/orders/*': 2,
+    'http://a:181': 0,
+  };
+  for (const [target, runs] of Object.entries(expected)) {
+    const counts = [await count('executions', target), await count('dead-letters/groups', target)];
+    assert.deepEqual([...counts, jsonBodyOf(await discard(target)).matched], [runs, runs, runs], target);
+  }
+  for (const [target, runs] of [
+    ['orders/7?shop=1', 1],
+    ['orders?shop=1', 1],
+    ['orders/8?shop=1', 0],
+  ])
+    assert.equal(jsonBodyOf(await discard(`http://a:1812/${target}`)).matched, runs, target);
+  assert.match((await discard('http')).text, /must be a URL/);
+});

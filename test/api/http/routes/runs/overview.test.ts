@@ -109,7 +109,7 @@ test('dead letters are grouped by task and reason, and a group can be retried wi
     return items.map(({ task, reason, count }) => `${task.name} ${count} × ${reason}`);
   };
   assert.deepEqual(await groups(), ['shop 1 × 500', 'well 1 × 500', 'mail 1 × 404', 'mail 2 × 500']);
-  assert.deepEqual(await groups('?target=https://mail.'), ['mail 1 × 404', 'mail 2 × 500']);
+  assert.deepEqual(await groups('?target=https://mail.example.com'), ['mail 1 × 404', 'mail 2 × 500']);
   assert.deepEqual(await groups('?reason=404'), ['mail 1 × 404']);
   const { items } = (await server.inject('GET', '/v1/dead-letters/groups')).json as { items: { last_at: string }[] };
   assert.deepEqual(await groups(`?from=${items[1]?.last_at}`), ['shop 1 × 500', 'well 1 × 500']);
