@@ -1,4 +1,3 @@
-import { ONE_TIME_TASKS_SHOWN_MAX } from '../client/one-time-work.ts';
 import { COUNT_COLUMNS, type OccurrenceCounts, type ReportRow, type TaskReport } from './report-table.ts';
 
 /** Sums the reports of the jobs of each type, and those of one-time HTTP tasks. */
@@ -6,20 +5,17 @@ import { COUNT_COLUMNS, type OccurrenceCounts, type ReportRow, type TaskReport }
 const toJobTypeKey = (namespace: string | null | undefined, name: string | null): string =>
   JSON.stringify([namespace ?? '', name]);
 
-/** Collects the rows that follow the schedules on a terminal. */
+/** Collects the rows that follow the schedules in the table. */
 export class OneTimeReports {
   readonly #jobs = new Map<string, ReportRow>();
-  readonly #firstHttpTasks: TaskReport[] = [];
   #httpSum: ReportRow | undefined;
 
   /** Returns false for a report that is not one-time work. */
   add(report: TaskReport): boolean {
     const { kind, task } = report;
     if (kind === 'schedule') return false;
-    if (kind === 'one_time_http') {
-      this.#httpSum = addReport(this.#httpSum, report, 'one-time-http');
-      if (this.#firstHttpTasks.length <= ONE_TIME_TASKS_SHOWN_MAX) this.#firstHttpTasks.push(report);
-    } else {
+    if (kind === 'one_time_http') this.#httpSum = addReport(this.#httpSum, report, 'one-time-http');
+    else {
       const type = toJobTypeKey(task.namespace, task.name);
       this.#jobs.set(type, addReport(this.#jobs.get(type), report, 'job-type'));
     }
@@ -27,19 +23,19 @@ export class OneTimeReports {
   }
 
   listRows(): readonly ReportRow[] {
-    const sum = this.#firstHttpTasks.length > ONE_TIME_TASKS_SHOWN_MAX ? this.#httpSum : undefined;
-    return [...this.#jobs.values(), ...(sum === undefined ? this.#firstHttpTasks : [sum])];
+    return [...this.#jobs.values(), ...(this.#httpSum === undefined ? [] : [this.#httpSum])];
   }
 }
 
 function addReport(sum: ReportRow | undefined, report: TaskReport, of: NonNullable<ReportRow['sum']>['of']): ReportRow {
-  if (sum?.sum === undefined) return { ...report, sum: { of, tasks: 1 } };
+  const { tasks = 1 } = report;
+  if (sum?.sum === undefined) return { ...report, sum: { of, tasks } };
   const one = sum.unknown_period;
   const other = report.unknown_period;
   const days = mergeBy([...(sum.days ?? []), ...(report.days ?? [])], 'date', addCounts);
   return {
     ...sum,
-    sum: { of, tasks: sum.sum.tasks + 1 },
+    sum: { of, tasks: sum.sum.tasks + tasks },
     timezone: sum.timezone === report.timezone ? sum.timezone : 'several time zones',
     total: addCounts(sum.total, report.total),
     days: days.sort((a, b) => a.date.localeCompare(b.date)),

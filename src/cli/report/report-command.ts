@@ -11,7 +11,7 @@ export function addReportCommand(program: Command, run: ActionRunner): void {
     .option('--timezone <ZONE>', 'time zone of the days and dates (default: the time zone of each task)')
     .option('--key <KEY>', 'only tasks that have this key, or had it when they finished')
     .option('--tag <TAG>', 'only tasks with this tag')
-    .option('--recurring', 'only schedules, which is faster among many one-time tasks')
+    .option('--recurring', 'only schedules')
     .option('--days', 'also show each day in the table')
     .addOption(new Option('--json', "print the API's JSON, one page per line").conflicts('csv'))
     .option('--csv', 'print one row per task and day, for a spreadsheet')

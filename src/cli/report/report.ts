@@ -1,8 +1,11 @@
+import { PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../api/http/requests/time-bound.ts';
 import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { sendWithRetries } from '../client/api-client.ts';
+import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
+import { ONE_TIME_TASKS_SHOWN_MAX } from '../client/one-time-work.ts';
+import type { ReceivedFrom } from '../client/received.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { OneTimeReports } from './job-type-reports.ts';
 import {
@@ -49,25 +52,26 @@ export async function printReport(options: ReportOptions, context: CommandContex
     if (lines.length > 0) terminal.out(lines.join('\n'));
     reports.push({ ...row, days: [] });
   };
-  const oneTime = isTable && terminal.width !== undefined && key === undefined ? new OneTimeReports() : null;
-  const recurring = options.recurring?.toString();
-  let cursor: string | undefined;
-  do {
-    const path = `/v1/report${toQueryString({ since, until, timezone, key, tag, recurring, days, cursor })}`;
-    const request = { route: 'readReport', method: 'GET', path, expectedField: 'items' } as const;
-    const { response } = await sendWithRetries(client, request);
-    if (!response.ok) {
-      const exit = printFailure(terminal, response);
-      return response.code === 'validation_failed' || response.code === 'timezone_refused' ? EXIT_CODES.usage : exit;
-    }
-    if (options.json === true) terminal.out(response.text.trimEnd());
-    if (options.csv === true && cursor === undefined) terminal.out(CSV_HEADER);
-    for (const report of response.json.items as readonly TaskReport[]) {
-      if (oneTime?.add(report) !== true) addRow(report);
-    }
-    cursor = response.json.next_cursor ?? undefined;
-  } while (cursor !== undefined);
-  for (const row of oneTime?.listRows() ?? []) addRow(row);
+  const oneTime = isTable && key === undefined ? new OneTimeReports() : null;
+  const query = { since, until, timezone, key, tag, recurring: options.recurring?.toString(), days };
+  // JSON has an item for each task, and CSV a row for each day with an occurrence.
+  const sum = oneTime !== null ? 'uneventful' : options.csv === true ? 'idle' : undefined;
+  let failure = await readPages(client, { ...query, sum }, ({ json, text }, isFirst) => {
+    if (options.json === true) terminal.out(text.trimEnd());
+    if (options.csv === true && isFirst) terminal.out(CSV_HEADER);
+    for (const report of json.items as readonly TaskReport[]) if (oneTime?.add(report) !== true) addRow(report);
+  });
+  for (const row of oneTime?.listRows() ?? []) {
+    if (row.sum?.of === 'job-type' || (row.sum?.tasks ?? 0) > ONE_TIME_TASKS_SHOWN_MAX) addRow(row);
+    else
+      failure ??= await readPages(client, { ...query, recurring: 'false', one_time_jobs: 'false' }, ({ json }) => {
+        for (const report of json.items as readonly TaskReport[]) addRow(report);
+      });
+  }
+  if (failure !== null) {
+    const exit = printFailure(terminal, failure);
+    return failure.code === 'validation_failed' || failure.code === 'timezone_refused' ? EXIT_CODES.usage : exit;
+  }
   // A mistyped filter must not make a check pass.
   if (reports.length === 0 && (key ?? tag) !== undefined) {
     terminal.err(`xcron: no task matches the filter. ${COVERAGE_NOTE}`);
@@ -77,6 +81,27 @@ export async function printReport(options: ReportOptions, context: CommandContex
     for (const line of [...formatSummary(reports, client.namespace, terminal.width), COVERAGE_NOTE]) terminal.out(line);
   else terminal.err(COVERAGE_NOTE);
   return reports.some(({ total }) => total.failed + total.missed > 0) ? EXIT_CODES.checkFailed : EXIT_CODES.done;
+}
+
+async function readPages(
+  client: ApiClient,
+  query: Readonly<Record<string, string | undefined>>,
+  onPage: (page: { readonly json: ReceivedFrom<'readReport'>; readonly text: string }, isFirst: boolean) => void,
+): Promise<ApiFailure | null> {
+  let cursor: string | undefined;
+  do {
+    const path = `/v1/report${toQueryString({ ...query, limit: String(PAGE_ITEMS_MAX), cursor })}`;
+    const { response } = await sendWithRetries(client, {
+      route: 'readReport',
+      method: 'GET',
+      path,
+      expectedField: 'items',
+    });
+    if (!response.ok) return response;
+    onPage(response, cursor === undefined);
+    cursor = response.json.next_cursor ?? undefined;
+  } while (cursor !== undefined);
+  return null;
 }
 
 /** The byte order mark makes Excel read the file as UTF-8. */

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { listAllRuns } from '../../../src/node/service/reads/run-list.ts';
 import { openStateFile } from '../../../src/store/state/projection-file.ts';
 import { EXECUTION_SCAN_ROWS_MAX, SEARCH_ROWS_MAX } from '../../../src/store/state/projection-limits.ts';
-import { scanNamedRuns } from '../../../src/store/state/queries/named-runs.ts';
+import { scanRunsByTask } from '../../../src/store/state/queries/runs-by-task.ts';
 import { groupPaths } from '../../../src/store/store-layout.ts';
 import { applyToProjection } from '../../contract/projection.ts';
 import { createReadOracle } from '../../contract/projection-queries.ts';
@@ -11,7 +11,7 @@ import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '
 import { draft, Scenario } from '../../tasks/scenario.ts';
 import { startPolledCluster } from './polled-cluster.ts';
 
-test('a rare job type gets full pages although the scan by due time does not reach it', async (t) => {
+test('a rare job type, tag, namespace or target gets full pages although the scan by due time does not reach it', async (t) => {
   const directory = temporaryDirectory();
   const projection = await openManualFlushProjection(directory);
   t.after(async () => {
@@ -22,7 +22,12 @@ test('a rare job type gets full pages although the scan by due time does not rea
   for (let at = 0; at < 300; at += 1) {
     const job = ['send', 'send-all', 'Send'][at % 3];
     const callback = { ...draft().callback, url: `xcron://app/${job}` };
-    given.create({ name: `app:${job}`, callback, tags: [`t${at % 5}`], ...(at % 2 === 0 ? { namespace: 'a' } : {}) });
+    given.create({
+      name: `app:${job}`,
+      callback,
+      tags: [`t${at % 5}`, at % 2 ? 'odd' : 'even'],
+      ...(at % 2 === 0 ? { namespace: 'a' } : {}),
+    });
     given.when({ type: 'RunTask', version: null });
   }
   for (const [at, entry] of given.entries.entries()) await applyToProjection(projection, at + 1, entry);
@@ -34,6 +39,13 @@ test('a rare job type gets full pages although the scan by due time does not rea
   for (const filter of [
     { app: 'app', job: 'send' },
     { job: 'send', states: ['waiting'], tag: 't1' },
+    { namespace: 'a' },
+    { tag: 't1' },
+    { scope: { namespace: 'a' } },
+    { scope: { within: ['t0', 't2', 'odd'] } },
+    { scope: { within: ['t0', 't2'] }, tag: 'odd' },
+    { target: 'xcron://app' },
+    { target: 'xcron://app.a/send' },
     { name: 'ALL', scope: { namespace: 'a' } },
     { app: 'app', scope: { within: ['t0', 't2'] }, target: 'xcron://app.a' },
   ]) {
@@ -63,7 +75,7 @@ test('the steps of a search by name return every run once, also if they end with
     INSERT INTO executions (task_id, run, state, hash, document)
     SELECT task.task_id, run.task_id, 'succeeded', 0, '[5]' FROM names AS task, names AS run
     WHERE task.task_id <= 30 AND run.task_id <= iif(task.task_id = 3, ${EXECUTION_SCAN_ROWS_MAX + 1}, 1)`);
-  const scan = scanNamedRuns.prepare(database);
+  const scan = scanRunsByTask.prepare(database);
   const pages = [scan({ name: 'rare' }, null)];
   while (pages.at(-1).through !== null) pages.push(scan({ name: 'rare' }, pages.at(-1).through));
   const runs = pages.flatMap(({ rows }) => rows.map(({ taskId, run }) => `${taskId}/${run}`));

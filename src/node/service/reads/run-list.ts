@@ -12,10 +12,10 @@ import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { EXECUTION_SCAN_STEPS_MAX } from '../limits.ts';
 import { joinTasks, type PageParams, type ReadContext } from './definition.ts';
 
-/** The list of the runs of all tasks. It scans the runs by due time, and searches for a rare name by its tasks. */
+/** The list of the runs of all tasks. It scans the runs by due time, and searches by task if few of them match. */
 
-/** A search gives up after this many runs. Such a name is common, and the scan by due time continues. */
-const NAMED_RUNS_SCAN_MAX = 250_000;
+/** A search gives up after this many steps, which is 500,000 runs. The scan by due time then continues. */
+const SEARCH_STEPS_MAX = 200;
 const CANDIDATES_MAX = 2_000;
 const CANDIDATE_BATCH_SIZE = 64;
 
@@ -35,12 +35,14 @@ export async function listAllRuns(
   const nowMs = clock.nowMs();
   const rows: ListedRun[] = [];
   let below = after;
-  let canSearch = filter.taskId === undefined && getRequiredNamePart(filter) !== undefined;
+  const { taskId, tag, target, namespace, scope } = filter;
+  const criterion = getRequiredNamePart(filter) ?? tag ?? target ?? namespace ?? scope?.namespace ?? scope?.within;
+  let canSearch = taskId === undefined && criterion !== undefined;
   for (let step = 0; step < EXECUTION_SCAN_STEPS_MAX; step += 1) {
     // One extra row shows whether another page follows.
     const query = { filter, below, limit: limit + 1, nowMs };
     const isBehind = rows.length / query.limit < step / (EXECUTION_SCAN_STEPS_MAX - 1);
-    const searched = canSearch && isBehind ? await searchByName(query, context) : null;
+    const searched = canSearch && isBehind ? await searchByTask(query, context) : null;
     if (isBehind) canSearch = false;
     const page = searched ?? (await throttle(() => projection.scanExecutions(query)));
     if (page === null) return null;
@@ -53,8 +55,8 @@ export async function listAllRuns(
   return { rows, through: below };
 }
 
-/** Resolves to null if the name is too common. */
-async function searchByName(query: ExecutionQuery, context: ReadContext): Promise<RunPage | null> {
+/** Resolves to null if the search gives up. */
+async function searchByTask(query: ExecutionQuery, context: ReadContext): Promise<RunPage | null> {
   const candidates = await findCandidates(query, context);
   if (candidates === null) return null;
   const rows: ListedRun[] = [];
@@ -76,16 +78,15 @@ async function findCandidates(
   const compare = getExecutionComparator(filter);
   let candidates: readonly ExecutionPosition[] = [];
   let after: RunRef | null = null;
-  for (let scanned = 0; scanned < NAMED_RUNS_SCAN_MAX;) {
+  for (let step = 0; step < SEARCH_STEPS_MAX; step += 1) {
     signal?.throwIfAborted();
     // Runs that are older than a full set of candidates need not leave the projection worker.
     const fromMs = candidates[CANDIDATES_MAX - 1]?.scheduledAtMs ?? filter.fromMs;
-    const page = await throttle(() => projection.scanNamedRuns({ ...filter, fromMs }, after));
+    const page = await throttle(() => projection.scanRunsByTask({ ...filter, fromMs }, after));
     const found = page.rows.filter((position) => below === null || compare(position, below) > 0);
     candidates = [...candidates, ...found].sort(compare).slice(0, CANDIDATES_MAX);
     if (page.through === null) return candidates;
     after = page.through;
-    scanned += page.scanned;
   }
   return null;
 }

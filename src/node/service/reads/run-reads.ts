@@ -1,6 +1,6 @@
 import type { ProjectionPage, RunRef } from '../../../store/state/positions.ts';
 import type { MissedDueTimes } from '../../../store/state/projection-protocol.ts';
-import type { DeadLetter, MissedRunsCursor } from '../../../store/state/queries/failures.ts';
+import type { DeadLetter, MissedRunsCursor, RunFailure } from '../../../store/state/queries/failures.ts';
 import { isInScope, pickAccessScope } from '../../../tasks/access/access-scope.ts';
 import { type Execution, hasOpenAttempt } from '../../../tasks/execution.ts';
 import { isVisibleToClients } from '../../../tasks/runs/preclaim.ts';
@@ -8,7 +8,7 @@ import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import { defineRead, joinTasks, type PageParams, type ReadContext, type WithTask } from './definition.ts';
 import { listAllRuns } from './run-list.ts';
-import { fillPage, requireTaskInScope } from './scope-rules.ts';
+import { listInScope, passScope, requireTaskInScope, type ScopedPageParams } from './scope-rules.ts';
 
 export interface ExecutionWithTask {
   readonly task: TaskSummary;
@@ -58,33 +58,31 @@ export const RUN_READS = {
   }),
 
   deadLetters: defineRead({
-    async query({ after, limit }: PageParams<DeadLetter>, { projection }: ReadContext): Promise<DeadLetterPage> {
-      const page = await joinTasks(projection, await projection.newestDeadLetters(after, limit), limit);
+    async query(params: ScopedPageParams<DeadLetter>, context: ReadContext): Promise<DeadLetterPage> {
+      const { projection } = context;
+      const page = await listInScope(projection.newestDeadLetters, params, context);
       const rows = page.rows.map(async ({ row, task }) => {
         const execution = await projection.readExecution(row.taskId, row.run);
         return execution === undefined ? [] : [{ row, task, execution }];
       });
       return { ...page, rows: (await Promise.all(rows)).flat() };
     },
-    scope: fillPage,
+    scope: passScope,
     isList: true,
   }),
 
-  /** Scans `limit` dead letters, and returns their causes. */
+  /** The dead letters with their causes. */
   failures: defineRead({
-    query: async ({ after, limit }: PageParams<DeadLetter>, { projection }: ReadContext) =>
-      joinTasks(projection, await projection.newestFailures(after, limit), limit),
-    async scope(params, scope, query) {
-      const { rows, through } = await query(params);
-      return { rows: rows.filter(({ task }) => isInScope(task, scope)), through };
-    },
+    query: (params: ScopedPageParams<DeadLetter>, context: ReadContext) =>
+      listInScope<DeadLetter, RunFailure>(context.projection.newestFailures, params, context),
+    scope: passScope,
     isList: true,
   }),
 
   missed: defineRead({
-    query: async ({ after, limit }: PageParams<MissedRunsCursor>, { projection }: ReadContext): Promise<MissedPage> =>
-      joinTasks(projection, await projection.newestMissed(after, limit), limit),
-    scope: fillPage,
+    query: (params: ScopedPageParams<MissedRunsCursor>, context: ReadContext): Promise<MissedPage> =>
+      listInScope(context.projection.newestMissed, params, context),
+    scope: passScope,
     isList: true,
   }),
 

@@ -1,10 +1,18 @@
 import type { ProjectionPage } from '../../../store/state/positions.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
-import { isInScope } from '../../../tasks/access/access-scope.ts';
+import { isInScope, pickAccessScope } from '../../../tasks/access/access-scope.ts';
+import type { AccessScope } from '../../../tasks/decide/command.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskName } from '../../../tasks/task-name.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
-import type { CallerScope, PageParams, ReadSources, WithTask } from './definition.ts';
+import {
+  type CallerScope,
+  joinTasks,
+  type PageParams,
+  type ReadContext,
+  type ReadSources,
+  type WithTask,
+} from './definition.ts';
 
 /** The scope rules that several reads share. Tasks outside the caller's scope appear not to exist. */
 
@@ -60,27 +68,44 @@ export async function requireTaskInScope<Params extends { readonly taskId: TaskI
   return task !== undefined && isInScope(task, scope) ? query(params) : undefined;
 }
 
-/** The minimum size of one read, so that a small page does not cost one read per out-of-scope run. */
-const SCAN_BATCH_SIZE = 50;
-/** Any number of rows may be out of scope. After this many, a page ends early and returns a cursor. */
-const SCAN_ROWS_MAX = 2_000;
+/** For a read that passes its scope to `listInScope`. */
+export const passScope = <Params, Value>(params: Params, scope: CallerScope, query: (params: Params) => Value): Value =>
+  query({ ...params, scope: pickAccessScope(scope) });
 
-/** For a list whose index knows no scope: reads until the page is full or SCAN_ROWS_MAX rows have been scanned. */
-export async function fillPage<Position, Params extends PageParams<Position>, Item extends WithTask<Position>>(
-  params: Params,
-  scope: CallerScope,
-  query: (params: Params) => Promise<ProjectionPage<Item, Position>>,
-): Promise<ProjectionPage<Item, Position>> {
-  const { after, limit } = params;
-  const found: Item[] = [];
-  let scanned = 0;
-  for (let from = after; ;) {
-    const page = await query({ ...params, after: from, limit: Math.max(limit, SCAN_BATCH_SIZE) });
+export interface ScopedPageParams<Position> extends PageParams<Position> {
+  readonly scope?: AccessScope;
+}
+
+const SCAN_BATCH_SIZE = 1_000;
+/** Any number of rows may be out of scope. After this many, a page ends early and returns a cursor. */
+const SCAN_ROWS_MAX = 50_000;
+
+/** Reads a page of an index that knows no scope, with its tasks. The tasks outside the scope are not loaded. */
+export async function listInScope<Position, Row extends Position & { readonly taskId: TaskId }>(
+  list: (after: Position | null, limit: number) => Promise<readonly Row[]>,
+  { after, limit, scope }: ScopedPageParams<Position>,
+  { projection, signal, yieldSlot }: ReadContext,
+): Promise<ProjectionPage<WithTask<Row>, Position>> {
+  if (scope === undefined) return joinTasks(projection, await list(after, limit), limit);
+  const found: WithTask<Row>[] = [];
+  let from = after;
+  for (let scanned = 0; scanned < SCAN_ROWS_MAX; scanned += SCAN_BATCH_SIZE) {
+    signal?.throwIfAborted();
+    const batch = await list(from, SCAN_BATCH_SIZE);
+    const taskIds = await projection.findTasksInScope(
+      batch.map(({ taskId }) => taskId),
+      scope,
+    );
+    const wanted = limit - found.length;
+    const page = await joinTasks(
+      projection,
+      batch.filter(({ taskId }) => taskIds.has(taskId)).slice(0, wanted),
+      wanted,
+    );
     found.push(...page.rows.filter(({ task }) => isInScope(task, scope)));
-    scanned += page.rows.length;
-    from = page.through;
-    const last = found[limit - 1];
-    if (last !== undefined) return { rows: found.slice(0, limit), through: last.row };
-    if (from === null || scanned >= SCAN_ROWS_MAX) return { rows: found, through: from };
+    from = page.through ?? batch[SCAN_BATCH_SIZE - 1] ?? null;
+    if (from === null || found.length === limit) break;
+    await yieldSlot();
   }
+  return { rows: found, through: from };
 }

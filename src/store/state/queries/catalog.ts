@@ -5,12 +5,14 @@ import { DUE_QUERIES } from './due.ts';
 import { EXECUTION_QUERIES } from './executions.ts';
 import { FAILURE_QUERIES } from './failures.ts';
 import { JOB_COUNT_QUERIES } from './job-counts.ts';
-import { scanNamedRuns } from './named-runs.ts';
 import type { Query, QueryContext, QueryHost } from './query.ts';
+import { scanReportTasks } from './report-tasks.ts';
 import { listFirstRuns, RETENTION_QUERIES } from './retention.ts';
+import { scanRunsByTask } from './runs-by-task.ts';
 import { SCHEDULE_QUERIES } from './schedules.ts';
 import { COUNT_QUERIES, countUnfinishedTasks } from './task-counts.ts';
 import { readTaskProgress } from './task-progress.ts';
+import { findTasksInScope } from './task-scope.ts';
 import { TASK_QUERIES } from './tasks.ts';
 
 /** Each of these queries is a method of `Projection`. */
@@ -23,9 +25,11 @@ export const QUERIES = {
   ...SCHEDULE_QUERIES,
   ...FAILURE_QUERIES,
   ...RETENTION_QUERIES,
+  findTasksInScope,
   listFirstRuns,
   readTaskProgress,
-  scanNamedRuns,
+  scanReportTasks,
+  scanRunsByTask,
 };
 
 /** Includes the queries that only the store runs. */

@@ -11,7 +11,15 @@ import { generateCases } from '../../projection-cases.ts';
 import { openManualFlushProjection, removeDirectory, temporaryDirectory } from '../../projection-directory.ts';
 
 /** These return a size in the file, or any superset of their matches, or have their own test. */
-const INCOMPARABLE_QUERIES = ['findRunBatchEnd', 'measureTasks', 'readUsedBytes', 'scanNamedRuns', 'schedulesToAssess'];
+const INCOMPARABLE_QUERIES = [
+  'findRunBatchEnd',
+  'findTasksInScope',
+  'measureTasks',
+  'readUsedBytes',
+  'scanReportTasks',
+  'scanRunsByTask',
+  'schedulesToAssess',
+];
 /** The steps of a task thus fall into one flush or into several. */
 const ENTRIES_PER_FLUSH = 11;
 

@@ -1,7 +1,7 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { Type } from 'typebox';
 import type { TaskOccurrences } from '../../../../node/service/reads/occurrences.ts';
-import type { TaskFilter } from '../../../../store/state/task-filter.ts';
+import type { ReportSums } from '../../../../store/state/queries/report-tasks.ts';
 import { buildTaskReport, type OccurrenceCounts, REPORT_EXCEPTIONS_MAX } from '../../../../tasks/ledger/report.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import { getScheduleTimeZone } from '../../../../tasks/occurrences/schedule-zone.ts';
@@ -16,7 +16,13 @@ import {
   optionalText,
   timestampSchema,
 } from '../../../admin/schema-builders.ts';
-import { PAGE_CHARS_MAX, PAGE_READ_BATCH_SIZE, REPORT_PAGE_SPANS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
+import {
+  PAGE_CHARS_MAX,
+  PAGE_READ_BATCH_SIZE,
+  REPORT_PAGE_SPANS_MAX,
+  REPORT_PAGE_STEPS_MAX,
+  TAG_CHARS_MAX,
+} from '../../limits.ts';
 import {
   buildPageQuerySchema,
   decodeReportCursor,
@@ -69,6 +75,7 @@ const exceptionSchema = closedObject({
 const taskReportSchema = closedObject({
   task: taskReferenceSchema,
   kind: enumSchema(TASK_KINDS, 'The kind of the task. A recurring job is a schedule.'),
+  tasks: Type.Optional(countSchema('The number of one-time tasks that the item sums. `task` is the first of them.')),
   timezone: Type.String({ description: 'The time zone of the days.' }),
   from: timestampSchema('The start of the period.'),
   to: timestampSchema('The end of the period (exclusive).'),
@@ -112,10 +119,17 @@ export const occurrenceReportRoute = defineRoute({
     ),
     ...TASK_KIND_PARAMETERS,
     days: Type.Optional(enumSchema(['true', 'false'], '`false` omits the days.')),
+    sum: Type.Optional(
+      enumSchema(
+        ['uneventful', 'idle'],
+        '`uneventful` sums the one-time tasks that have succeeded or have nothing due, and `idle` only the latter. An item sums jobs of one type, or HTTP tasks. Several items can have the same type.',
+      ),
+    ),
   }),
   success: {
     status: 200,
-    description: 'One page, with one item per task. A page can be shorter than `limit` even if more tasks follow.',
+    description:
+      'One page, with one item per task or sum. A page can be shorter than `limit` even if more tasks follow.',
     schema: reportPageSchema,
   },
   errors: ['cursor_refused', 'timezone_refused'],
@@ -144,40 +158,35 @@ export const occurrenceReportRoute = defineRoute({
     }
     const parsed = parseTaskFilter(query);
     if (!parsed.ok) return parsed.error;
-    const filter: TaskFilter = {
-      ...parsed.value,
-      ...(query.tag === NOTIFICATION_TAG ? {} : { without: NOTIFICATION_TAG }),
-    };
+    const filter = query.tag === NOTIFICATION_TAG ? parsed.value : { ...parsed.value, without: NOTIFICATION_TAG };
+    // A one-time task has no time zone of its own.
+    const sums =
+      query.sum === undefined ? null : { of: query.sum as ReportSums['of'], period: period.value(defaults.timezone) };
     const items: RawJson<JsonOf<typeof taskReportSchema>>[] = [];
     let chars = 0;
     let spans = 0;
     let after: TaskId | null = page.value.after?.taskId ?? null;
     try {
-      for (;;) {
-        // Read one extra task to detect whether another page follows.
-        const batchSize = Math.min(limit - items.length + 1, PAGE_READ_BATCH_SIZE);
-        const tasks = await node.read(
-          'taskSummaries',
-          { filter, after, limit: batchSize },
-          { consistency: parseConsistency(query), signal },
+      for (let step = 1; ; step += 1) {
+        const batchSize = Math.min(limit - items.length, PAGE_READ_BATCH_SIZE);
+        const read = await node.read(
+          'occurrenceList',
+          { filter, after, limit: batchSize, sums, isFirstStep: step === 1 },
+          { consistency: step === 1 ? parseConsistency(query) : 'stale', signal },
         );
-        if (!tasks.ok) return unavailableError(tasks.reason, tasks.retryAfterMs);
-        for (const { taskId } of tasks.value) {
-          if (after !== null && (items.length === limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX))
-            return pageResponse(reportPageSchema, { items }, encodeReportCursor({ nowMs, taskId: after }));
-          // The task was just read on this node, so a stale read of its ledger is current enough.
-          const read = await node.read('occurrences', { taskId }, { consistency: 'stale', signal });
-          if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-          after = taskId;
-          if (read.value === undefined) continue;
-          const { text, days } = serialize(read.value);
+        if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
+        for (const occurrences of read.value.rows) {
+          const { text, days } = serialize(occurrences);
           items.push(new RawJson(text));
           chars += text.length;
-          spans += read.value.history.spans.length + days;
+          spans += occurrences.history.spans.length + days;
           responseBudget.add(text.length);
           await yieldToEventLoop();
         }
-        if (tasks.value.length < batchSize) return pageResponse(reportPageSchema, { items }, null);
+        after = read.value.through;
+        const isFull = items.length >= limit || chars >= PAGE_CHARS_MAX || spans >= REPORT_PAGE_SPANS_MAX;
+        if (after === null || isFull || step === REPORT_PAGE_STEPS_MAX)
+          return pageResponse(reportPageSchema, { items }, after && encodeReportCursor({ nowMs, taskId: after }));
         if (responseBudget.isFull) return backpressureError();
       }
     } finally {
@@ -186,11 +195,12 @@ export const occurrenceReportRoute = defineRoute({
   },
 });
 
-function taskReportJson({ task, history, nowMs }: TaskOccurrences, period: ZonedPeriod, withDays: boolean) {
+function taskReportJson({ task, history, nowMs, tasks }: TaskOccurrences, period: ZonedPeriod, withDays: boolean) {
   const { total, days, exceptions, moreExceptions, unknown } = buildTaskReport(task, history, period, nowMs);
   return stringifyAs(taskReportSchema, {
     task: toTaskReference(task),
     kind: getTaskKind(task),
+    tasks,
     timezone: period.timezone,
     from: toTimestamp(period.fromMs),
     to: toTimestamp(period.toMs),

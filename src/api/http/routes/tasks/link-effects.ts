@@ -1,9 +1,11 @@
+import { namespaceField } from '../../../../node/service/reads/scope-rules.ts';
 import type { PlannedTasks } from '../../../../node/service/writes/links.ts';
 import { isManual } from '../../../../schedule/cron/expressions.ts';
 import type { Schedule } from '../../../../schedule/types.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
+import { DEPENDENT_TASKS_MAX } from '../../../../tasks/limits.ts';
+import { toNamespacedKey } from '../../../../tasks/namespaced-key.ts';
 import type { SchedulePlanner } from '../../../../tasks/occurrences/due-times.ts';
-import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import type { Ancestor } from '../../../../tasks/upstream/check-links.ts';
 import {
@@ -56,9 +58,9 @@ export async function findLinkWarnings(
   if (before?.finishedAtMs === null) {
     if (before.definition.after !== undefined && after == null) warnings.push(describeRemovedLinks(before));
     if (before.definition.key !== key || schedule?.kind === 'once')
-      warnings.push(...(await findDependentsWarnings(before, 'loss', context)));
+      warnings.push(...(await findDependentsWarnings([before], 'loss', context)));
     else if (schedule !== null && isManual(schedule) && !isManual(before.definition.schedule))
-      warnings.push(...(await findDependentsWarnings(before, 'manual', context)));
+      warnings.push(...(await findDependentsWarnings([before], 'manual', context)));
   }
   return warnings.filter((warning) => warning !== null);
 }
@@ -71,18 +73,32 @@ function applyPlan(stored: TaskSummary | undefined, planned: Ancestor | undefine
 
 const DEPENDENTS_READ_MAX = 100;
 
-/** Warns of the tasks that run after `task`. The action also applies to the tasks in `alongside`, which need no warning. */
+/** Warns of the tasks that run after `tasks`, with one query. A task that is itself among them needs no warning. */
 export async function findDependentsWarnings(
-  { definition: { namespace, key, schedule, variables } }: TaskSummary,
+  tasks: readonly TaskSummary[],
   action: UpstreamAction,
   { node }: ApiContext,
-  alongside: ReadonlySet<TaskId> = new Set(),
 ): Promise<readonly string[]> {
-  if (key === undefined || schedule.kind === 'once') return [];
-  const filter = { upstream: key, excludesOtherNamespaces: true, ...(namespace !== undefined && { namespace }) };
-  const read = await node.read('dependentTasks', { filter, limit: DEPENDENTS_READ_MAX }, { consistency: 'stale' });
-  const dependents = read.ok ? read.value.filter(({ taskId }) => !alongside.has(taskId)) : [];
-  const isDatedRun = action === 'run' && variables !== undefined;
-  const warning = findDependentsWarning(key, isDatedRun ? 'run_with_variables' : action, dependents);
-  return warning === null ? [] : [warning];
+  const upstream = tasks.flatMap(({ definition: { namespace, key, schedule, variables } }) =>
+    key === undefined || schedule.kind === 'once' ? [] : { namespace, key, variables },
+  );
+  const [first, second] = upstream;
+  if (first === undefined) return [];
+  const query =
+    second === undefined
+      ? {
+          filter: { upstream: first.key, excludesOtherNamespaces: true, ...namespaceField(first.namespace) },
+          limit: DEPENDENTS_READ_MAX,
+        }
+      : { filter: { upstream: '', upstreamIn: new Set(upstream.map(({ key }) => key)) }, limit: DEPENDENT_TASKS_MAX };
+  const read = await node.read('dependentTasks', query, { consistency: 'stale' });
+  const own = new Set(tasks.map(({ taskId }) => taskId));
+  const dependents = new Map<string, TaskSummary[]>();
+  for (const task of read.ok ? read.value.filter(({ taskId }) => !own.has(taskId)) : [])
+    for (const key of task.definition.after ?? [])
+      dependents.getOrInsert(toNamespacedKey(task.definition.namespace, key), []).push(task);
+  return upstream.flatMap(({ namespace, key, variables }) => {
+    const cause = action === 'run' && variables !== undefined ? 'run_with_variables' : action;
+    return findDependentsWarning(key, cause, dependents.get(toNamespacedKey(namespace, key)) ?? []) ?? [];
+  });
 }
