@@ -13,6 +13,7 @@ import { benchMillion } from './million.ts';
 import { benchPeers } from './peers.ts';
 import { benchRecovery } from './recovery.ts';
 import { benchLedger, benchReport } from './report.ts';
+import { benchRequests } from './requests.ts';
 import { benchRetries, TOPOLOGY_FLAGS } from './retries.ts';
 import { benchScale } from './scale.ts';
 import { benchSchedule } from './schedule.ts';
@@ -23,12 +24,12 @@ import { benchWorkers } from './workers.ts';
 /**
  * `npm run bench` runs all benchmarks, and `npm run bench -- create` runs one. Each figure is printed with a reference:
  * an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the rows about bulk
- * creation. All arguments after `aging`, `backlog`, `idle`, `job-cpu`, `scale`, `soak` or `workers` go to that
- * benchmark. `--one-node` and `--three-nodes` select the topology of `retries`, and `peers` accepts the first.
+ * creation. All arguments after `aging`, `backlog`, `idle`, `job-cpu`, `requests`, `scale`, `soak` or `workers` go to
+ * that benchmark. `--one-node` and `--three-nodes` select the topology of `retries`, and `peers` accepts the first.
  */
 const ONLY_BULK_FLAG = '--bulk';
 const args = process.argv.slice(2);
-const WITH_OPTIONS = ['aging', 'backlog', 'idle', 'job-cpu', 'scale', 'soak', 'workers'];
+const WITH_OPTIONS = ['aging', 'backlog', 'idle', 'job-cpu', 'requests', 'scale', 'soak', 'workers'];
 const optionsIndex = args.findIndex((arg) => WITH_OPTIONS.includes(arg)) + 1;
 const options = optionsIndex > 0 ? args.splice(optionsIndex) : [];
 const optionsOf = (name: string): readonly string[] => (args.at(-1) === name ? options : []);
@@ -53,6 +54,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   recovery: benchRecovery,
   report: benchReport,
   ledger: benchLedger,
+  requests: () => benchRequests(optionsOf('requests')),
   scale: () => benchScale(optionsOf('scale')),
   soak: () => benchSoak(optionsOf('soak')),
   tracing: benchTracing,

@@ -57,11 +57,12 @@ export async function startObservedNode(
   cleanup: AsyncDisposableStack,
   program: string,
   dataDirectory: string,
+  environment?: NodeJS.ProcessEnv,
 ): Promise<ObservedNode> {
   const paths = groupPaths(dataDirectory);
   const readSnapshotTime = () => statSync(paths.snapshot, { throwIfNoEntry: false })?.mtimeMs;
   const before = readSnapshotTime();
-  const node = await startNodeIn(cleanup, dataDirectory, NODE_FLAGS, program);
+  const node = await startNodeIn(cleanup, dataDirectory, NODE_FLAGS, program, environment);
   const isReplaced = (): boolean => ![before, undefined].includes(readSnapshotTime());
   return { ...node, paths, waitForStartCheck: () => waitUntil(node, 'the end of its start check', isReplaced) };
 }
