@@ -37,7 +37,7 @@ function Details({ usage }: { readonly usage: TargetUsageResponse }) {
   );
 }
 
-const buildColumns = (terms: TargetTerms): readonly Column<TargetUsageResponse>[] => [
+const buildColumns = (terms: TargetTerms, since: string | null): readonly Column<TargetUsageResponse>[] => [
   {
     title: terms.target,
     sortBy: ({ target }) => formatTarget(target),
@@ -51,7 +51,7 @@ const buildColumns = (terms: TargetTerms): readonly Column<TargetUsageResponse>[
   {
     title: 'State',
     sortBy: (usage) => TONES_WORST_FIRST.indexOf(describeCondition(usage).tone),
-    cell: (usage) => <Condition usage={usage} />,
+    cell: (usage) => <Condition usage={usage} countedSince={since} />,
   },
   countColumn('Tasks', ({ tasks }) => tasks),
   countColumn('Queued', ({ queued }) => queued, 'warn'),
@@ -106,7 +106,12 @@ export function TargetList({ page, kind }: { readonly page: PageContext; readonl
             </EmptyState>
           ) : (
             <div class="resource-table">
-              <Table label={label} columns={buildColumns(terms)} rows={rows} keyOf={({ target }) => target} />
+              <Table
+                label={label}
+                columns={buildColumns(terms, state.value?.since ?? null)}
+                rows={rows}
+                keyOf={({ target }) => target}
+              />
             </div>
           )}
         </Panel>

@@ -31,6 +31,7 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
   const namespace = useSelectedNamespace();
   const canInspect = useUser()?.namespace === null;
   const [usage] = state.value?.items ?? [];
+  const since = state.value?.since ?? null;
   const isApp = parseWorkerTarget(target) !== null;
   // The statistics of attempts omit notifications, so only the relay's queue is known.
   const isRelay = target === MAIL_TARGET;
@@ -40,12 +41,16 @@ export function TargetPage({ page, target }: { readonly page: PageContext; reado
   useTitle(formatTarget(target));
   const note = (
     <>
-      {terms.requests.toLowerCase()} of all nodes <Since at={state.value?.since ?? null} />
+      {terms.requests.toLowerCase()} of all nodes <Since at={since} />
     </>
   );
   return (
     <>
-      <PageHeader title={formatTarget(target)} breadcrumbs={[parent]} status={usage && <Condition usage={usage} />}>
+      <PageHeader
+        title={formatTarget(target)}
+        breadcrumbs={[parent]}
+        status={usage && <Condition usage={usage} countedSince={since} />}
+      >
         {usage && <TargetActions client={page.client} usage={usage} onDone={state.reload} />}
         <a class="button" href={runsUrl({ target })}>
           Runs

@@ -41,13 +41,19 @@ export function Since({ at }: { readonly at: string | null }) {
   return at === null ? null : <time dateTime={at}>since {formatStartTime(Date.parse(at), nowMs)}</time>;
 }
 
-export function Condition({ usage }: { readonly usage: TargetUsageResponse }) {
+interface ConditionProps {
+  readonly usage: TargetUsageResponse;
+  /** Since when requests are counted. */
+  readonly countedSince: string | null;
+}
+
+export function Condition({ usage, countedSince }: ConditionProps) {
   const { label, tone, since } = describeCondition(usage);
   return (
     <span>
       <Badge tone={tone}>{label}</Badge>{' '}
       <span class="quiet small resource-since">
-        <Since at={since} />
+        <Since at={label === 'no requests' ? countedSince : since} />
       </span>
     </span>
   );
