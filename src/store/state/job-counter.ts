@@ -12,8 +12,8 @@ export const getCountPass = (state: Task['state']): CountPass =>
   state === 'scheduled' || state === 'paused' ? 'unfinished' : 'finished';
 
 interface NamespaceJobs {
-  /** The number of tasks in each state, and of those with an endpoint, by the resolved URL of their job type. */
-  readonly types: Map<string, Record<Task['state'] | 'withEndpoint', number>>;
+  /** The number of tasks in each state, with an endpoint and without recurrence, by the URL of their job type. */
+  readonly types: Map<string, Record<Task['state'] | 'withEndpoint' | 'oneTime', number>>;
   /** Once a type is left out, none is added, because its count might lack earlier tasks. */
   isTruncated: boolean;
 }
@@ -48,7 +48,11 @@ export class JobCounter {
       this.add(before.definition, from, -1);
   }
 
-  add(target: TaskTarget, state: Task['state'], change: number): void {
+  add(
+    target: TaskTarget & { readonly schedule: { readonly kind: string | null } },
+    state: Task['state'],
+    change: number,
+  ): void {
     const url = jobTypeUrlOf(target);
     if (change === 0 || url === null) return;
     const jobs: NamespaceJobs = this.namespaces.get(target.namespace) ?? { types: new Map(), isTruncated: false };
@@ -56,11 +60,12 @@ export class JobCounter {
     if (counts === undefined) {
       jobs.isTruncated ||= jobs.types.size >= JOB_TYPES_PER_NAMESPACE_MAX;
       if (jobs.isTruncated) return;
-      counts = { scheduled: 0, paused: 0, completed: 0, cancelled: 0, withEndpoint: 0 };
+      counts = { scheduled: 0, paused: 0, completed: 0, cancelled: 0, withEndpoint: 0, oneTime: 0 };
       jobs.types.set(url, counts);
       this.namespaces.set(target.namespace, jobs);
     }
     counts[state] += change;
+    if (target.schedule.kind === 'once') counts.oneTime += change;
     if (target.jobType !== undefined) counts.withEndpoint += change;
     if (counts.scheduled + counts.paused + counts.completed + counts.cancelled === 0) jobs.types.delete(url);
   }

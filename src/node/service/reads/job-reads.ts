@@ -87,6 +87,7 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
         completed = 0,
         cancelled = 0,
         withEndpoint = 0,
+        oneTime = 0,
       } = stored.get(url) ?? {};
       const { queued = 0, oldestDueAtMs = null, workers = 0, drainMs } = loads.get(url) ?? {};
       const running = open.byUrl.get(url) ?? 0;
@@ -100,6 +101,7 @@ async function listJobTypes(scope: WorkerScope, status: WorkerStatus, context: R
         oldestDueAtMs,
         workers: workers + (loads.get(formatReceiverUrl(app))?.workers ?? 0),
         hasEndpoint: withEndpoint > 0,
+        hasOneTimeJobs: oneTime > 0,
         isPaused: isJobPaused(meta, app, job),
         isAppPaused: isJobPaused(meta, app, null),
       };

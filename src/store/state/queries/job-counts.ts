@@ -2,7 +2,7 @@ import type Database from 'better-sqlite3';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { type CountPass, getCountPass, type JobCounter } from '../job-counter.ts';
 import type { RunRef } from '../positions.ts';
-import { parseTaskTarget, selectTaskTarget } from '../rows/task-target.ts';
+import { parseTaskTarget, selectSummary, selectTaskTarget } from '../rows/task-target.ts';
 import { isCovered } from '../task-usage.ts';
 import { IS_STOPPED_SQL } from './failures.ts';
 import { defineFileQuery, defineQuery, type QueryContext } from './query.ts';
@@ -41,23 +41,26 @@ export const JOB_COUNT_QUERIES = {
 
 /** A page has the ids of each target and state, so that the main thread does little work per task. */
 function prepareTaskPage(database: Database.Database) {
-  type Row = Pick<Task, 'taskId' | 'state'> & { readonly target: string | null; readonly stoppedRun: number | null };
+  type Row = Pick<Task, 'taskId' | 'state'> & Record<'target' | 'kind', string | null> & { stoppedRun: number | null };
   const stoppedRun = `(SELECT run FROM executions
     WHERE task_id = tasks.id AND run = iif(json_valid(status), status ->> 'runCount', 0) AND ${IS_STOPPED_SQL})`;
+  const kind = `(SELECT definition ->> '$.definition.schedule.kind'
+    FROM (SELECT ${selectSummary('tasks.id')} AS definition) WHERE json_valid(definition))`;
   const stateOf = (row: Row): Task['state'] =>
     row.state === 'completed' && row.stoppedRun !== null ? 'cancelled' : row.state;
   const prepareScan = (index: TaskIndex) =>
     database.prepare<[object], Row>(
-      `SELECT CAST(id AS TEXT) AS taskId, state, ${stoppedRun} AS stoppedRun, ${selectTaskTarget('tasks.id')} AS target
+      `SELECT CAST(id AS TEXT) AS taskId, state, ${stoppedRun} AS stoppedRun, ${selectTaskTarget('tasks.id')} AS target,
+         ${kind} AS kind
        FROM (${selectIds(index)} LIMIT ${TASK_PAGE_SIZE}) CROSS JOIN tasks USING (id) ORDER BY id`,
     );
   const scans = { unfinished: prepareScan('unfinished'), finished: prepareScan('all') };
   return (pass: CountPass, after: TaskId | null) => {
     const rows = scans[pass].all({ after: BigInt(after ?? 0) });
     const counted = rows.filter(({ state }) => getCountPass(state) === pass);
-    const groups = [...Map.groupBy(counted, ({ target }) => target)].flatMap(([target, ofTarget]) =>
+    const groups = [...Map.groupBy(counted, ({ kind, target }) => `${kind} ${target}`).values()].flatMap((ofTarget) =>
       [...Map.groupBy(ofTarget, stateOf)].map(([state, tasks]) => ({
-        target: parseTaskTarget(target),
+        target: { ...parseTaskTarget(tasks[0]?.target ?? null), schedule: { kind: tasks[0]?.kind ?? null } },
         state,
         taskIds: tasks.map(({ taskId }) => taskId),
       })),

@@ -50,7 +50,9 @@ export function OneTimeWork({
   const jobRows =
     types.problem === null ? (
       types.current &&
-      types.value?.items.map((type) => <JobTypeRow key={`${getAppTarget(type)}/${type.job}`} type={type} />)
+      types.value?.items
+        .filter((type) => type.has_one_time_jobs)
+        .map((type) => <JobTypeRow key={`${getAppTarget(type)}/${type.job}`} type={type} />)
     ) : (
       <KindRow name="Jobs" counts={jobs} filter={allFilter} />
     );
