@@ -79,14 +79,16 @@ export function CalendarList({ page }: { readonly page: PageContext }) {
         <div class="card">
           {calendars.length === 0 ? (
             <EmptyState title="No calendars">
-              <p>A calendar lists holidays or other days that tasks exclude. Create one from an .ics file:</p>
-              <code>xcron calendar set holidays holidays.ics</code>
+              <p>A calendar lists holidays or other days that tasks exclude.</p>
             </EmptyState>
           ) : (
             <Table label="Calendars" columns={COLUMNS} rows={calendars} keyOf={qualify} />
           )}
         </div>
       )}
+      <p class="small quiet">
+        Create or replace a calendar from an .ics file with <code>xcron calendar set holidays holidays.ics</code>
+      </p>
     </>
   );
 }

@@ -93,14 +93,16 @@ export function LimitList({ page }: { readonly page: PageContext }) {
         <div class="card resource-table">
           {limits.length === 0 ? (
             <EmptyState title="No limits">
-              <p>A limit protects a resource that several tasks use, such as a database. An operator creates it:</p>
-              <code>xcron cluster set-limit warehouse-db --concurrency 2</code>
+              <p>A limit protects a resource that several tasks use, such as a database.</p>
             </EmptyState>
           ) : (
             <Table label="Limits" columns={LIMIT_COLUMNS} rows={limits} keyOf={({ name }) => name} />
           )}
         </div>
       )}
+      <p class="small quiet">
+        An operator creates or changes a limit with <code>xcron cluster set-limit warehouse-db --concurrency 2</code>
+      </p>
     </>
   );
 }

@@ -14,6 +14,7 @@ import { TaskName } from '../components/task-name.tsx';
 import type { PageContext } from '../page.ts';
 import { RunMarks } from '../runs/run-marks.tsx';
 import { NextRun } from '../tasks/next-run.tsx';
+import { ScheduleText } from '../tasks/schedule-views.tsx';
 
 const REFRESH_INTERVAL_MS = 10_000;
 const PAGE_SIZE = 20;
@@ -34,7 +35,7 @@ const COLUMNS: readonly Column<TaskWithRuns>[] = [
     title: 'Callback',
     cell: ({ callback }) => <code class="resource-name quiet">{callback.url.split('?', 1)[0]}</code>,
   },
-  { title: 'Schedule', cell: (task) => <span title={task.schedule}>{task.schedule_text ?? task.schedule}</span> },
+  { title: 'Schedule', cell: (task) => <ScheduleText task={task} words={task.schedule_text} /> },
   { title: 'Last runs', cell: (task) => <RunMarks task={task} /> },
   { title: 'Next run', isNumeric: true, cell: (task) => <NextRun task={task} /> },
 ];

@@ -24,7 +24,7 @@ const Unbroken = ({ isFirst, children }: { readonly isFirst: boolean; readonly c
 
 /** Shows an expression with its description or time zone, or the time of a one-off schedule. */
 export function ScheduleText({ task, words }: ScheduleTextProps) {
-  const onceMs = task.timezone === null ? parseOneOffScheduleMs(task.schedule) : null;
+  const onceMs = parseOneOffScheduleMs(task.schedule);
   if (onceMs !== null) {
     return (
       <span class="once" title={task.schedule}>
