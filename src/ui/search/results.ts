@@ -1,6 +1,6 @@
 import { hasRole, type Role } from '../../tasks/access/grant.ts';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
-import type { Execution, Task } from '../api/responses.ts';
+import type { Execution, Task, TaskWithRuns } from '../api/responses.ts';
 import { type ClusterOperation, pauseScheduling, resumeScheduling } from '../cluster/operation.ts';
 import { formatTaskLabel } from '../components/names.ts';
 import { formatDateTimeWithZone } from '../components/relative-time.ts';
@@ -68,15 +68,23 @@ export function searchPagesAndActions(text: string, role: Role | null): readonly
     .map(({ kind, title, destination }) => ({ id: `entry-${title}`, kind, title, detail: '', destination }));
 }
 
-type MatchedTask = Pick<Task, 'id' | 'namespace' | 'key' | 'name' | 'callback'>;
+type MatchedTask = Pick<
+  TaskWithRuns,
+  'id' | 'namespace' | 'key' | 'name' | 'schedule' | 'state' | 'callback' | 'payload_match'
+>;
 
-export const toTaskResult = (task: MatchedTask): SearchResult => ({
-  id: `task-${task.id}`,
-  kind: 'Task',
-  title: formatTaskLabel(task),
-  detail: [task.name === null ? null : task.key, task.callback.url].filter((part) => part !== null).join(' · '),
-  destination: `#/tasks/${task.id}`,
-});
+export function toTaskResult(task: MatchedTask): SearchResult {
+  const { id, key, state, callback, payload_match: match } = task;
+  const title = formatTaskLabel(task);
+  const details = [state === 'scheduled' ? null : state, match, key && !title.endsWith(key) && key, callback.url];
+  return {
+    id: `task-${id}`,
+    kind: 'Task',
+    title,
+    detail: details.filter(Boolean).join(' · '),
+    destination: `#/tasks/${id}`,
+  };
+}
 
 /**
  * A parsed run ID, which the target receives as `webhook-id`. It consists of the task ID and either the due time or the

@@ -8,11 +8,11 @@ import { Button } from '../../components/button.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { Menu } from '../../components/menu.tsx';
 import { formatTaskLabel, isolateBidi } from '../../components/names.ts';
-import { useNamespacedPath } from '../../components/namespace.tsx';
-import type { TaskListFilter } from '../../route.ts';
+import { formatCount } from '../../components/numbers.ts';
 import { seemsToAwaitUpstream } from '../../runs/upstream-wait.ts';
+import { parseOneOffScheduleMs } from '../schedule-text.ts';
 import { WriteWarnings } from '../write-warnings.tsx';
-import { type BulkAction, type BulkActionScope, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
+import { type BulkAction, formatTaskCount, runBulkAction, type TaskSelection } from './bulk.ts';
 
 const VERBS: readonly (readonly [verb: BulkAction, word: string])[] = [
   ['pause', 'Pause'],
@@ -23,7 +23,7 @@ const VERBS: readonly (readonly [verb: BulkAction, word: string])[] = [
 
 interface BulkRequest {
   readonly verb: BulkAction;
-  readonly chosen: BulkActionScope;
+  readonly ids: readonly string[];
   /** The affected tasks, such as "12 tasks". */
   readonly description: string;
 }
@@ -39,7 +39,7 @@ interface BulkActions {
  * Runs bulk actions on the task list. Asks for confirmation if an action cancels tasks or affects tasks that are not
  * shown.
  */
-export function useBulkActions(client: ApiClient, onDone: () => void): BulkActions {
+export function useBulkActions(client: ApiClient, shown: readonly string[], onDone: () => void): BulkActions {
   const [statusText, setStatusText] = useState('');
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   const [warnings, setWarnings] = useState<readonly string[]>([]);
@@ -49,19 +49,20 @@ export function useBulkActions(client: ApiClient, onDone: () => void): BulkActio
     setStatusText(message);
     setWarnings(warningsSoFar);
   };
-  const execute = async ({ verb, chosen }: BulkRequest): Promise<void> => {
+  const execute = async ({ verb, ids }: BulkRequest): Promise<void> => {
     setPending(null);
     setBusy(true);
     showProgress('', []);
-    setProblem(await runBulkAction(client, verb, chosen, showProgress));
+    setProblem(await runBulkAction(client, verb, ids, showProgress));
     setBusy(false);
     onDone();
   };
+  const countHidden = ({ ids }: BulkRequest): number => ids.filter((id) => !shown.includes(id)).length;
   const title = pending === null ? '' : `${VERBS.find(([verb]) => verb === pending.verb)?.[1]} ${pending.description}`;
   return {
     busy,
     act: (request) =>
-      request.verb === 'cancel' || 'matching' in request.chosen ? setPending(request) : void execute(request),
+      request.verb === 'cancel' || countHidden(request) > 0 ? setPending(request) : void execute(request),
     feedback: (
       <>
         <div class="small quiet said" role="status">
@@ -74,9 +75,10 @@ export function useBulkActions(client: ApiClient, onDone: () => void): BulkActio
           <Dialog title={`${title}?`} onClose={() => setPending(null)}>
             <p>
               {pending.verb === 'cancel'
-                ? 'No more callbacks are sent. You can restore a schedule from its page, but not a one-time task. '
+                ? 'No more callbacks are sent. You can restore a schedule, but not a one-time task. '
                 : ''}
-              {'matching' in pending.chosen ? 'This also affects tasks that this page does not show.' : ''}
+              {countHidden(pending) > 0 &&
+                `This includes ${formatTaskCount(countHidden(pending))} that this page does not show.`}
             </p>
             <div class="buttons">
               <Button onClick={() => setPending(null)}>Go back</Button>
@@ -94,38 +96,37 @@ export function useBulkActions(client: ApiClient, onDone: () => void): BulkActio
 interface SelectionBarProps {
   readonly bulk: BulkActions;
   readonly selection: TaskSelection;
-  readonly filter: TaskListFilter;
-  /** Whether there are more tasks than this page shows. */
-  readonly hasMore: boolean;
+  readonly maySelectAll: boolean;
 }
 
 /** The toolbar with the actions for the selected tasks. */
-export function SelectionBar({ bulk, selection, filter, hasMore }: SelectionBarProps) {
-  const { ids, isAll } = selection;
-  const listPath = useNamespacedPath('v1/tasks');
+export function SelectionBar({ bulk, selection, maySelectAll }: SelectionBarProps) {
+  const { ids, isLoading } = selection;
   if (ids.size === 0) return null;
-  const chosen = isAll ? { matching: filter, listPath } : { ids: [...ids] };
-  const description = isAll ? 'all tasks that match' : formatTaskCount(ids.size);
-  const maySelectAll = hasMore && !isAll && filter.payload === '';
   return (
     <section class="selection-bar" aria-label="Selected tasks">
-      <strong>{isAll ? 'All tasks that match' : `${ids.size} selected`}</strong>
+      <strong>{isLoading ? 'Selecting …' : `${formatCount(ids.size)} selected`}</strong>
       <div class="buttons">
         {VERBS.map(([verb, label]) => (
           <Button
             key={verb}
-            disabled={bulk.busy}
+            disabled={bulk.busy || isLoading}
             {...(verb === 'cancel' ? { kind: 'danger' } : {})}
-            onClick={() => bulk.act({ verb, chosen, description })}
+            onClick={() => bulk.act({ verb, ids: [...ids], description: formatTaskCount(ids.size) })}
           >
             {label}
           </Button>
         ))}
-        {maySelectAll ? <Button onClick={selection.selectAll}>Select all that match</Button> : null}
+        {maySelectAll ? (
+          <Button disabled={isLoading} onClick={selection.selectAll}>
+            Select all that match
+          </Button>
+        ) : null}
         <Button kind="plain" onClick={selection.clear}>
           Clear
         </Button>
       </div>
+      <ProblemAlert problem={selection.problem} />
     </section>
   );
 }
@@ -156,6 +157,11 @@ export const RowMenu = ({ task, act }: RowMenuProps) => (
     {task.state === 'paused' ? (
       <Button kind="plain" onClick={() => act('resume')}>
         Resume
+      </Button>
+    ) : null}
+    {task.state === 'cancelled' && parseOneOffScheduleMs(task.schedule) === null ? (
+      <Button kind="plain" onClick={() => act('restore')}>
+        Restore
       </Button>
     ) : null}
     {task.finished_at === null ? (

@@ -1,60 +1,51 @@
-import { useEffect, useState } from 'preact/hooks';
-import {
-  type ApiClient,
-  type ApiResult,
-  BULK_BATCH_SIZE,
-  type QueryParams,
-  sendWithRetries,
-} from '../../api/client.ts';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { type ApiClient, BULK_BATCH_SIZE, type QueryParams, sendWithRetries } from '../../api/client.ts';
 import type { RequestProblem } from '../../api/problem.ts';
 import type { BulkResponse, ResponseOf, Task } from '../../api/responses.ts';
 import { pluralize } from '../../components/numbers.ts';
-import type { TaskListFilter } from '../../route.ts';
-import { getListKind, KIND_FILTERS, toListQuery } from './list-filters.ts';
+import { type TaskListFilter, taskListUrl } from '../../route.ts';
+import { toListQuery } from './list-filters.ts';
 
-export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel';
+/** `restore` applies to one task only. */
+export type BulkAction = 'pause' | 'resume' | 'run' | 'cancel' | 'restore';
 
-/** The tasks that a bulk action applies to: explicit IDs, or all tasks that match the list's filter. */
-export type BulkActionScope =
-  | { readonly ids: readonly string[] }
-  | { readonly matching: TaskListFilter /** `v1/tasks`, or the tasks of a namespace. */; readonly listPath: string };
+/** The API's maximum page size. */
+const PAGE_ITEMS_MAX = 1_000;
 
-/** The maximum number of task IDs in one request. */
-const IDS_MAX = 1_000;
-
-const PAST_TENSE: Readonly<Record<BulkAction, string>> = {
-  pause: 'paused',
-  resume: 'resumed',
-  run: 'started',
-  cancel: 'cancelled',
+/** The past tense of each action, and the tasks that the node skips. */
+const WORDS: Readonly<Record<BulkAction, { readonly done: string; readonly skipped?: string }>> = {
+  pause: { done: 'paused', skipped: 'already paused or finished' },
+  resume: { done: 'resumed', skipped: 'not paused' },
+  run: { done: 'started', skipped: 'paused or finished' },
+  cancel: { done: 'cancelled', skipped: 'already finished' },
+  restore: { done: 'restored' },
 };
 
 export const formatTaskCount = (count: number): string => pluralize(count, 'task', 'tasks');
 
-/** Applies a bulk action in batches until the node has reached the last task. Calls `onProgress` after each batch. */
+/** Applies an action in batches. Calls `onProgress` after each batch. */
 export async function runBulkAction(
   client: ApiClient,
   verb: BulkAction,
-  chosen: BulkActionScope,
+  ids: readonly string[],
   onProgress: (message: string, warnings: readonly string[]) => void,
 ): Promise<RequestProblem | null> {
-  if (verb === 'run' && 'ids' in chosen && chosen.ids.length === 1) {
-    // A bulk run omits a task with `after`, and does not warn about dependent tasks.
-    const result = await client.send<Task>('POST', `v1/tasks/${chosen.ids[0]}/run`);
-    if (result.ok) onProgress(`${formatTaskCount(1)} ${PAST_TENSE.run}.`, result.value.warnings ?? []);
+  const words = WORDS[verb];
+  // A bulk run omits a task with `after`, and does not warn about dependent tasks.
+  if (verb === 'restore' || (verb === 'run' && ids.length === 1)) {
+    const result = await client.send<Task>('POST', `v1/tasks/${ids[0]}/${verb}`);
+    if (result.ok) onProgress(`${formatTaskCount(1)} ${words.done}.`, result.value.warnings ?? []);
     return result.ok ? null : result.problem;
   }
-  const filters = await resolveBulkFilters(client, chosen);
-  if (!filters.ok) return filters.problem;
-  const path = `${'listPath' in chosen ? chosen.listPath : 'v1/tasks'}/bulk/${verb}`;
+  const path = `v1/tasks/bulk/${verb}`;
   let done = 0;
   let failed = 0;
   let warnings: readonly string[] = [];
   let cause = 'please try again';
-  for (const filter of filters.value) {
+  for (let at = 0; at < ids.length; at += BULK_BATCH_SIZE) {
     let cursor: string | null = null;
     do {
-      const body: string = JSON.stringify({ filter, limit: BULK_BATCH_SIZE, cursor });
+      const body: string = JSON.stringify({ filter: { ids: ids.slice(at, at + BULK_BATCH_SIZE) }, cursor });
       // A retried `run` could start runs twice. All other actions are idempotent.
       const result =
         verb === 'run'
@@ -67,87 +58,85 @@ export async function runBulkAction(
       cause = refused[0]?.error.detail ?? cause;
       warnings = [...warnings, ...(result.value.warnings ?? [])];
       cursor = result.value.next_cursor;
-      const notDone = failed === 0 ? '' : ` ${formatTaskCount(failed)} could not be changed: ${cause}.`;
-      const isLast = cursor === null && filter === filters.value.at(-1);
-      const soFar = isLast ? '.' : ' so far. Keep this page open until it is done.';
-      onProgress(`${formatTaskCount(done)} ${PAST_TENSE[verb]}${soFar}${notDone}`, warnings);
+      const isLast = cursor === null && at + BULK_BATCH_SIZE >= ids.length;
+      const skipped = isLast ? ids.length - done - failed : 0;
+      const sentences = [
+        `${formatTaskCount(done)} ${words.done}${isLast ? '.' : ' so far. Keep this page open until it is done.'}`,
+        skipped > 0 && `${pluralize(skipped, 'task was', 'tasks were')} ${words.skipped}.`,
+        failed > 0 && `${formatTaskCount(failed)} could not be changed: ${cause}.`,
+      ];
+      onProgress(sentences.filter(Boolean).join(' '), warnings);
     } while (cursor !== null);
   }
   return null;
 }
 
-/**
- * Returns the filters of the bulk requests. A list filter that the bulk API lacks is resolved to task IDs first. This
- * includes the health state, which the action itself changes.
- */
-async function resolveBulkFilters(client: ApiClient, chosen: BulkActionScope): Promise<ApiResult<readonly object[]>> {
-  if ('ids' in chosen) return { ok: true, value: [toBulkFilter(chosen)] };
-  const { state, health, target } = chosen.matching;
-  if (state !== 'failing' && health === '' && target === '') return { ok: true, value: [toBulkFilter(chosen)] };
-  const filters: object[] = [];
-  let cursor: string | null = null;
-  do {
-    const query: QueryParams = { ...toListQuery(chosen.matching), limit: IDS_MAX, cursor };
-    const result = await client.get<ResponseOf<'listTasks'>>(chosen.listPath, query);
-    if (!result.ok) return result;
-    if (result.value.items.length > 0) filters.push({ ids: result.value.items.map(({ id }) => id) });
-    cursor = result.value.next_cursor;
-  } while (cursor !== null);
-  return { ok: true, value: filters };
-}
-
-export function toBulkFilter(chosen: BulkActionScope): Readonly<Record<string, unknown>> {
-  if ('ids' in chosen) return { ids: chosen.ids };
-  const { name, state, tag, payload } = chosen.matching;
-  const { recurring, jobs } = KIND_FILTERS[getListKind(chosen.matching)];
-  const wanted = {
-    ...(name === '' ? {} : { name_contains: name }),
-    ...(tag === '' ? {} : { tag }),
-    ...(state === '' ? {} : { state }),
-    // The node refuses this filter. Without it, the action would apply to more tasks than the list has.
-    ...(payload === '' ? {} : { payload }),
-    ...(recurring === '' ? {} : { recurring: recurring === 'true' }),
-    ...(jobs === 'false' ? { one_time_jobs: false } : {}),
-  };
-  return Object.keys(wanted).length === 0 ? { all: true } : wanted;
-}
-
-/** The selected tasks of the list. A shift-click selects the range from the previously clicked task. */
+/** The selected tasks of all pages. A shift-click selects the range from the previously clicked task. */
 export interface TaskSelection {
   readonly ids: ReadonlySet<string>;
-  /** Whether all tasks that match the filter are selected, including those on other pages. */
-  readonly isAll: boolean;
+  readonly isPageSelected: boolean;
+  /** True while `selectAll` reads the matching tasks. */
+  readonly isLoading: boolean;
+  readonly problem: RequestProblem | null;
   toggle(id: string, withShift: boolean): void;
   togglePage(): void;
+  /** Reads the IDs, so that an action has an exact count, allows exceptions, and omits tasks that are created later. */
   selectAll(): void;
   clear(): void;
 }
 
-/** Manages the selection of the task list. The selection is cleared when `filterKey` changes. */
-export function useSelection(shown: readonly string[], filterKey: string): TaskSelection {
+/** Manages the selection of the task list. The selection is cleared when the filter changes. */
+export function useSelection(
+  client: ApiClient,
+  listPath: string,
+  shown: readonly string[],
+  filter: TaskListFilter,
+): TaskSelection {
   const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
-  const [isAll, setAll] = useState(false);
   const [last, setLast] = useState<string | null>(null);
+  const [isLoading, setLoading] = useState(false);
+  const loading = useRef<AbortController | null>(null);
+  const [problem, setProblem] = useState<RequestProblem | null>(null);
   const clear = (): void => {
     setIds(new Set());
-    setAll(false);
     setLast(null);
+    setProblem(null);
+    setLoading(false);
+    loading.current?.abort();
   };
-  useEffect(clear, [filterKey]);
+  useEffect(() => clear, [listPath, taskListUrl(filter)]);
+  const selectAll = async (): Promise<void> => {
+    const controller = new AbortController();
+    loading.current = controller;
+    setLoading(true);
+    const found = new Set<string>();
+    let cursor: string | null = null;
+    do {
+      const query: QueryParams = { ...toListQuery({ ...filter, order: '' }), limit: PAGE_ITEMS_MAX, cursor };
+      const result = await client.get<ResponseOf<'listTasks'>>(listPath, query, controller.signal);
+      if (controller.signal.aborted) return;
+      setProblem(result.ok ? null : result.problem);
+      if (!result.ok) return setLoading(false);
+      for (const { id } of result.value.items) found.add(id);
+      cursor = result.value.next_cursor;
+    } while (cursor !== null);
+    setIds(found);
+    setLoading(false);
+  };
+  const isPageSelected = shown.length > 0 && shown.every((id) => ids.has(id));
   return {
     ids,
-    isAll,
+    isPageSelected,
+    isLoading,
+    problem,
     toggle(id, withShift) {
       if (!shown.includes(id)) return;
       setIds(toggleSelection(ids, shown, id, withShift ? last : null));
-      setAll(false);
       setLast(id);
     },
-    togglePage() {
-      setIds(shown.every((id) => ids.has(id)) ? new Set() : new Set(shown));
-      setAll(false);
-    },
-    selectAll: () => setAll(true),
+    togglePage: () =>
+      setIds(new Set(isPageSelected ? [...ids].filter((id) => !shown.includes(id)) : [...ids, ...shown])),
+    selectAll: () => void selectAll(),
     clear,
   };
 }

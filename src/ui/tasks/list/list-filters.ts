@@ -43,7 +43,7 @@ export function toListQuery(filter: TaskListFilter): QueryParams {
     one_time_jobs: jobs === 'false' ? jobs : null,
   };
   if (state === 'failing') return { ...shared, failing: 'true' };
-  return { ...shared, state, order: order === 'next' || order === 'oldest' ? order : 'newest' };
+  return { ...shared, state, order: order === 'next' ? 'next_all' : order === 'oldest' ? order : 'newest' };
 }
 
 /** A task list filter that the user has saved. */

@@ -53,17 +53,14 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const address = taskListUrl(filter);
   const position = getPagePosition(address, cursors);
   const query = { ...toListQuery(filter), runs: RECENT_RUNS, limit: PAGE_SIZE, cursor: position.cursor };
-  const fetched = useFetch<TaskListWithRuns>(
-    page.client,
-    useNamespacedPath('v1/tasks'),
-    query,
-    FALLBACK_POLL_INTERVAL_MS,
-  );
+  const listPath = useNamespacedPath('v1/tasks');
+  const fetched = useFetch<TaskListWithRuns>(page.client, listPath, query, FALLBACK_POLL_INTERVAL_MS);
   const { value, current } = fetched;
   const isSchedulingPaused = useSchedulingPaused(page);
   // While a new list is loading, the rows of the previous list cannot be selected.
-  const selection = useSelection(current ? (value?.items.map(({ id }) => id) ?? []) : [], address);
-  const bulk = useBulkActions(page.client, () => {
+  const shown = value?.items.map(({ id }) => id) ?? [];
+  const selection = useSelection(page.client, listPath, current ? shown : [], filter);
+  const bulk = useBulkActions(page.client, shown, () => {
     selection.clear();
     fetched.reload();
     health.reload();
@@ -80,7 +77,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
   const menuOf = (task: TaskWithRuns) => (
     <RowMenu
       task={task}
-      act={(verb) => bulk.act({ verb, chosen: { ids: [task.id] }, description: isolateBidi(formatTaskLabel(task)) })}
+      act={(verb) => bulk.act({ verb, ids: [task.id], description: isolateBidi(formatTaskLabel(task)) })}
     />
   );
   const hasMore = value?.next_cursor != null || position.cursor !== null;
@@ -93,7 +90,7 @@ export function TaskList({ page, filter, cursors }: TaskListProps) {
       <FilterBar filter={filter} />
       {value?.note === undefined ? null : <p class="small quiet">{value.note}</p>}
       {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
-      <SelectionBar bulk={bulk} selection={selection} filter={filter} hasMore={hasMore} />
+      <SelectionBar bulk={bulk} selection={selection} maySelectAll={hasMore && filter.payload === ''} />
       {bulk.feedback}
       <Fetched state={fetched} lines={8}>
         {(value) => (

@@ -2,7 +2,7 @@ import type { CauseKind } from '../../../tasks/health/health-states.ts';
 import type { TaskWithRuns } from '../../api/responses.ts';
 import { StateBadge } from '../../components/badge.tsx';
 import { HealthBadge } from '../../components/health-badge.tsx';
-import { formatTaskLabel, isolateBidi } from '../../components/names.ts';
+import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../../components/names.ts';
 import { type Column, Table } from '../../components/table.tsx';
 import { TaskName } from '../../components/task-name.tsx';
 import { limitUrl, type TaskListFilter, targetUrl, taskListUrl } from '../../route.ts';
@@ -29,7 +29,7 @@ export function TaskTable(props: TaskTableProps) {
   );
 }
 
-const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Column<TaskWithRuns>[] => [
+const columnsOf = ({ tasks, filter, selection, menuOf }: TaskTableProps): readonly Column<TaskWithRuns>[] => [
   {
     title: 'Task',
     head:
@@ -38,7 +38,8 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
           <input
             type="checkbox"
             aria-label="Select this page"
-            checked={selection.ids.size > 0}
+            checked={selection.isPageSelected}
+            indeterminate={!selection.isPageSelected && tasks.some(({ id }) => selection.ids.has(id))}
             onClick={selection.togglePage}
           />
           Task
@@ -50,7 +51,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
           <input
             type="checkbox"
             aria-label={`Select ${isolateBidi(formatTaskLabel(task))}`}
-            checked={selection.isAll || selection.ids.has(task.id)}
+            checked={selection.ids.has(task.id)}
             onClick={(event) => selection.toggle(task.id, event.shiftKey)}
           />
         )}
@@ -68,6 +69,7 @@ const columnsOf = ({ filter, selection, menuOf }: TaskTableProps): readonly Colu
           <span class="small quiet task-url" title={task.callback.url}>
             <bdi dir="ltr">{(task.name ?? task.key) === null ? task.id : task.callback.url}</bdi>
           </span>
+          {task.payload_match && <code class="small task-match">{escapeBidiOverrides(task.payload_match)}</code>}
         </div>
       </div>
     ),

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { EMPTY_TASK_FILTER } from '../../../../src/ui/route.ts';
-import { toBulkFilter, toggleSelection } from '../../../../src/ui/tasks/list/bulk.ts';
+import { toggleSelection } from '../../../../src/ui/tasks/list/bulk.ts';
 import { addSavedView, matchesNewTask, parseSavedViews } from '../../../../src/ui/tasks/list/list-filters.ts';
 
 describe('the task list reloads for a new task that matches its filter', () => {
@@ -38,34 +38,6 @@ test('a shift-click selects or deselects the whole range of tasks', () => {
   assert.deepEqual([...selected], ['b', 'c', 'd']);
   assert.deepEqual([...toggleSelection(selected, shown, 'c', 'd')], ['b']);
   assert.deepEqual([...toggleSelection(selected, shown, 'e', 'gone')], ['b', 'c', 'd', 'e']);
-});
-
-test('a bulk action on all matching tasks sends the list’s filter', () => {
-  assert.deepEqual(toBulkFilter({ matching: EMPTY_TASK_FILTER, listPath: 'v1/tasks' }), { recurring: true });
-  for (const [filter, expected] of [
-    [{ name: 'a' }, { name_contains: 'a', one_time_jobs: false }],
-    [{ jobs: 'false' }, { one_time_jobs: false }],
-    [{ payload: '4711' }, { payload: '4711' }],
-    [{ recurring: 'false' }, { recurring: false }],
-    [
-      { recurring: 'false', jobs: 'false' },
-      { recurring: false, one_time_jobs: false },
-    ],
-    [
-      { recurring: 'true', tag: 'a' },
-      { recurring: true, tag: 'a' },
-    ],
-  ]) {
-    assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, ...filter }, listPath: 'v1/tasks' }), expected);
-  }
-  assert.deepEqual(toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, jobs: 'true' }, listPath: 'v1/tasks' }), {
-    all: true,
-  });
-  assert.deepEqual(
-    toBulkFilter({ matching: { ...EMPTY_TASK_FILTER, tag: 'mail', order: 'next' }, listPath: 'v1/tasks' }),
-    { tag: 'mail' },
-  );
-  assert.deepEqual(toBulkFilter({ ids: ['1'] }), { ids: ['1'] });
 });
 
 test('saved views round-trip through storage, and invalid items are ignored', () => {
