@@ -10,10 +10,10 @@ import type { RequestProblem } from '../../api/problem.ts';
 import { validateScheduleLength } from '../schedule-text.ts';
 import { toOnFailure } from './alert-form.ts';
 import { parseBodyInput } from './body-input.ts';
+import type { TaskForm } from './form-values.ts';
 import { parseHeaderLines, validateHeaderLines } from './header-lines.ts';
 import { findScheduleSource, namesInheritedSchedule } from './inherited-schedule.ts';
 import { POLICY_FIELDS } from './policy-form.ts';
-import type { TaskForm } from './task-form.ts';
 
 export type Problems = Readonly<Record<string, string>>;
 export type FormField = keyof TaskForm;

@@ -3,35 +3,16 @@ import type { QueryParams } from '../../api/client.ts';
 import type { TaskWithBody } from '../../api/responses.ts';
 import { taskPathByKey } from '../../api/task-path.ts';
 import { validateScheduleLength } from '../schedule-text.ts';
-import { type AlertForm, toAlertForm, toOnFailure } from './alert-form.ts';
-import { type BodyInput, toBodyInput } from './body-input.ts';
+import { toAlertForm, toOnFailure } from './alert-form.ts';
+import { toBodyInput } from './body-input.ts';
 import { type Problems, parseFormBody, validateForm } from './form-problems.ts';
+import type { TaskForm } from './form-values.ts';
 import { formatHeaderLines, parseHeaderLines } from './header-lines.ts';
 import { findScheduleSource, namesInheritedSchedule, omitInheritedFields } from './inherited-schedule.ts';
 import { formatList, parseList } from './list-input.ts';
-import { DEFAULT_POLICIES, diffField, diffPolicyFields, type PolicyForm, toPolicyForm } from './policy-form.ts';
+import { DEFAULT_POLICIES, diffField, diffPolicyFields, toPolicyForm } from './policy-form.ts';
 
-/** The values of the task form, all as text. */
-export interface TaskForm extends PolicyForm, AlertForm, BodyInput {
-  /** Empty for no namespace. It is part of the request's path, and cannot be changed later. */
-  readonly namespace: string;
-  readonly name: string;
-  readonly key: string;
-  readonly tags: string;
-  readonly schedule: string;
-  readonly timezone: string;
-  readonly url: string;
-  readonly method: string;
-  /** One header per line, as `name: value`. */
-  readonly headers: string;
-  readonly attempts: string;
-  readonly backoff: string;
-  readonly backoffMax: string;
-  /** The timeout that createTask computed. Empty if there is none, or if the user has made it explicit. */
-  readonly automaticTimeout: string;
-  /** The value of `variables` with which the user has chosen to send a placeholder literally, or empty. */
-  readonly confirmedVariables: string;
-}
+export type { TaskForm };
 
 export interface FieldsProps {
   readonly form: TaskForm;
