@@ -67,6 +67,10 @@ export interface RunListFilter {
   readonly job: string;
   readonly tag: string;
   readonly target: string;
+  /** The status or the error code of the latest failed attempt. */
+  readonly reason: string;
+  /** The type of the error that its handler threw, or `-` for none. */
+  readonly error_type: string;
   /** A duration before now, a timestamp, or `yesterday`. */
   readonly from: string;
   readonly to: string;
@@ -83,6 +87,8 @@ export const EMPTY_RUN_FILTER: RunListFilter = {
   job: '',
   tag: '',
   target: '',
+  reason: '',
+  error_type: '',
   from: '',
   to: '',
   notifications: '',

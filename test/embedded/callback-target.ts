@@ -12,8 +12,8 @@ export interface ReceivedRequest {
 export interface CallbackTarget {
   readonly url: string;
   readonly received: readonly ReceivedRequest[];
-  /** Returns the response status for a request, or a promise of it. */
-  respond: (received: ReceivedRequest) => number | Promise<number>;
+  /** Returns the response status for a request, or a promise of it. `close` ends the connection instead. */
+  respond: (received: ReceivedRequest) => number | 'close' | Promise<number>;
   close(): Promise<void>;
 }
 
@@ -29,7 +29,9 @@ export async function startCallbackTarget(): Promise<CallbackTarget> {
     const { method = '', url: path = '', headers } = request;
     const recorded = { method, path, headers, body: await text(request) };
     received.push(recorded);
-    response.writeHead(await target.respond(recorded)).end();
+    const status = await target.respond(recorded);
+    if (status === 'close') response.destroy();
+    else response.writeHead(status).end();
   });
   await new Promise<void>((listens) => server.listen(0, '127.0.0.1', listens));
   return Object.assign(target, { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });

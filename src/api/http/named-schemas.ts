@@ -8,7 +8,6 @@ import {
   failureGroupSchema,
   healthSchema,
   listedTaskSchema,
-  missedRunsSchema,
   pageSchema,
   previewSchema,
   problemSchema,
@@ -18,6 +17,7 @@ import {
   waitSchema,
 } from './responses/schemas.ts';
 import type { ApiRoute } from './route.ts';
+import { countedMissedRunsSchema } from './routes/runs/missed.ts';
 import { healthReportSchema, incidentSchema, kindCountsSchema } from './routes/tasks/task-health.ts';
 
 /**
@@ -43,7 +43,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   DeadLetter: deadLetterSchema,
   FailureGroup: failureGroupSchema,
   TaskReference: deadLetterSchema.properties.task,
-  MissedRuns: missedRunsSchema,
+  MissedRuns: countedMissedRunsSchema,
   TaskRecord: taskRecordSchema,
   SchedulePreview: previewSchema,
   ClusterProblem: clusterProblemSchema,

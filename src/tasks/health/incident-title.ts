@@ -13,6 +13,7 @@ interface ReportedIncident {
   readonly job?: string;
   readonly error_type?: string;
   readonly heartbeats_stopped?: boolean;
+  readonly outcome_unknown?: boolean;
   readonly interrupted?: boolean;
   readonly long_requests?: string;
   readonly upstream?: string;
@@ -25,6 +26,7 @@ interface ReportedIncident {
 export function formatIncident(incident: ReportedIncident): string {
   const { kind, target, limit, job } = incident;
   const name = target === null ? 'the target' : formatTarget(target);
+  const subject = job === undefined ? name : `${name}:${job}`;
   const failure = describeFailure(incident);
   const reason = failure === null ? '' : ` (${failure})`;
   switch (kind) {
@@ -40,7 +42,8 @@ export function formatIncident(incident: ReportedIncident): string {
       // The target was not called.
       if (incident.cause === 'upstream_missing')
         return `Runs failing: ${describeTasks(incident)} (${describeMissingUpstream(incident.missing_upstream)})`;
-      return job === undefined ? `Runs failing: ${name}${reason}` : `Jobs failing: ${name}:${job}${reason}`;
+      if (incident.outcome_unknown) return `Outcome unknown: ${subject}${reason}`;
+      return `${job === undefined ? 'Runs' : 'Jobs'} failing: ${subject}${reason}`;
     case 'notification_failed':
       return `Notification not delivered: ${name}${reason}`;
     case 'limit':
@@ -52,7 +55,7 @@ export function formatIncident(incident: ReportedIncident): string {
     case 'node_concurrency':
       return 'All slots of the nodes are in use';
     case 'scheduling_paused':
-      return target === null ? 'All scheduling is paused' : `Jobs paused: ${name}`;
+      return target === null ? 'All scheduling is paused' : `Jobs paused: ${subject}`;
     case 'no_leader':
       return 'The cluster has no leader';
     case 'no_sender':

@@ -2,15 +2,17 @@ import { isInScope } from '../access/access-scope.ts';
 import { matchesTarget } from '../callbacks/target-filter.ts';
 import type { AccessScope } from '../decide/command.ts';
 import type { Execution, ExecutionState } from '../execution.ts';
+import { isFailedAttempt } from '../health/failing-run.ts';
 import { matchesNameFilter, type NameFilter } from '../jobs/name-filter.ts';
 import { matchesTagFilter, NOTIFICATION_TAG } from '../notifications/notification-tag.ts';
 import type { TaskId } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
+import { matchesFailureReason, type ReasonFilter } from './failure-reason.ts';
 import { isVisibleToClients } from './preclaim.ts';
 
 /** The filter of the list of all executions. The state file and the overlay use the same predicates. */
 
-export interface ExecutionFilter extends NameFilter {
+export interface ExecutionFilter extends NameFilter, ReasonFilter {
   readonly states?: readonly ExecutionState[] | undefined;
   readonly taskId?: TaskId | undefined;
   /** The range of due times. `toMs` is exclusive. */
@@ -33,6 +35,7 @@ export const matchesExecution = (execution: Execution, filter: ExecutionFilter, 
   (filter.taskId === undefined || execution.taskId === filter.taskId) &&
   (filter.states === undefined || filter.states.includes(execution.state)) &&
   isInDueRange(execution.scheduledAtMs, filter) &&
+  matchesFailureReason(filter, execution.attempts.findLast(isFailedAttempt)) &&
   isVisibleToClients(execution, nowMs);
 
 /** Applies the fields of the filter that depend on the task of an execution. */

@@ -1,11 +1,21 @@
+import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { getTargetOrigin } from '../../tasks/callbacks/target-filter.ts';
 import { NOTIFICATION_TAG } from '../../tasks/notifications/notification-tag.ts';
 import type { Incident } from '../api/responses.ts';
-import { failuresUrl, limitUrl, runsUrl, targetUrl, taskListUrl } from '../route.ts';
+import {
+  EMPTY_RUN_FILTER,
+  failuresUrl,
+  limitUrl,
+  type RunListFilter,
+  runsUrl,
+  targetUrl,
+  taskListUrl,
+} from '../route.ts';
+import { FAILING_STATES } from '../runs/run-query.ts';
 
 /** Returns the URL of the page that explains an incident. */
 export function incidentUrl(incident: Incident): string {
-  const { kind, health, target, limit, job, task_count, dead_letters, tasks } = incident;
+  const { kind, health, target, limit, task_count, dead_letters, tasks } = incident;
   const [only] = task_count === 1 ? tasks : [];
   // An incident includes one-time work, which a list by health alone omits.
   const filter = target === null ? { health, jobs: 'true' } : { health, target };
@@ -22,8 +32,11 @@ export function incidentUrl(incident: Incident): string {
     case 'target_concurrency':
       return incident.heartbeats_stopped ? tasksHref : targetHref;
     case 'failed_runs':
-      if (only !== undefined || job === undefined || target === null) return tasksHref;
-      return dead_letters > 0 ? failuresUrl({ target, job }) : runsUrl({ target, job });
+      if (incident.outcome_unknown) return failuresUrl(toRunFilter(incident));
+      if (only !== undefined || target === null) return tasksHref;
+      return dead_letters === task_count
+        ? failuresUrl(toDeadLetterFilter(incident))
+        : runsUrl({ ...toRunFilter(incident), state: FAILING_STATES });
     case 'notification_failed':
       return only === undefined ? taskListUrl({ tag: NOTIFICATION_TAG, state: 'failing' }) : tasksHref;
     case 'limit':
@@ -38,11 +51,18 @@ export function incidentUrl(incident: Incident): string {
   }
 }
 
-/** Returns the filter for the dead letters of a job incident, or null if no filter selects exactly those. */
-export function toDeadLetterFilter({ target, job, error_type, cause }: Incident): Record<string, string> | null {
-  if (target === null || job === undefined) return null;
-  if (error_type !== undefined) return { origin: target, job, error_type };
-  // `timeout` stands for several error codes.
-  if (cause === null || cause === 'timeout') return null;
-  return { origin: target, job, error_type: '-', reason: cause.replace('HTTP ', '') };
+/** Returns the filter that selects the runs of a `failed_runs` incident, whatever their age. */
+function toRunFilter({ target, job, reason = '', error_type }: Incident): RunListFilter {
+  const filter = { ...EMPTY_RUN_FILTER, target: target ?? '' };
+  if (parseWorkerTarget(target) === null && job === undefined) return { ...filter, reason };
+  return { ...filter, job: job ?? '-', ...(error_type === undefined ? { reason, error_type: '-' } : { error_type }) };
 }
+
+/** `since` is by the sender's clock, which may be ahead of the leader's that dates a dead letter. */
+const CLOCK_SKEW_MS = 1_000;
+
+/** Omits the dead letters from before the incident, which a success has followed. */
+export const toDeadLetterFilter = (incident: Incident): RunListFilter => ({
+  ...toRunFilter(incident),
+  from: new Date(Date.parse(incident.since) - CLOCK_SKEW_MS).toISOString(),
+});

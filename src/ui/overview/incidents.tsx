@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { adviseOnTimeouts } from '../../tasks/health/timeout-advice.ts';
+import { UNKNOWN_OUTCOME_ADVICE } from '../../tasks/runs/failure-reason.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { HealthReport, Incident, Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -18,6 +19,7 @@ import { TaskName } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { failuresUrl } from '../route.ts';
 import { FailureActions } from '../runs/failure-actions.tsx';
+import { toSharedQuery } from '../runs/run-query.ts';
 import { Excerpt } from '../runs/run-table.tsx';
 import { useUpstreamTask } from '../tasks/upstream-task.ts';
 import { incidentUrl, toDeadLetterFilter } from './incident-links.ts';
@@ -55,18 +57,7 @@ export function IncidentsPanel({ client, report, isStale, onChange }: IncidentsP
           label="Incidents"
           columns={buildColumns(client, onChange)}
           rows={isExpanded ? incidents : incidents.slice(0, COLLAPSED_ROWS)}
-          keyOf={({ kind, target, limit, cause, job, error_type, heartbeats_stopped, upstream, missing_upstream }) =>
-            JSON.stringify([
-              kind,
-              target,
-              limit,
-              job,
-              error_type ?? cause,
-              heartbeats_stopped,
-              upstream,
-              missing_upstream,
-            ])
-          }
+          keyOf={keyOf}
         />
       ) : isStale ? (
         <p class="card-body quiet">Unknown: the node has no current data.</p>
@@ -89,36 +80,57 @@ export function IncidentsPanel({ client, report, isStale, onChange }: IncidentsP
   );
 }
 
-function Cause({
-  client,
-  incident,
-  onChange,
-}: Pick<IncidentsPanelProps, 'client' | 'onChange'> & { readonly incident: Incident }) {
-  const title = escapeBidiOverrides(formatIncident(incident));
+const keyOf = (incident: Incident): string =>
+  JSON.stringify([
+    incident.kind,
+    incident.target,
+    incident.limit,
+    incident.job,
+    incident.error_type ?? [incident.cause, incident.reason],
+    incident.outcome_unknown,
+    incident.heartbeats_stopped,
+    incident.upstream,
+    incident.missing_upstream,
+  ]);
+
+type CauseProps = Pick<IncidentsPanelProps, 'client' | 'onChange'> & { readonly incident: Incident };
+
+const formatTitle = (incident: Incident): string => escapeBidiOverrides(formatIncident(incident));
+
+function DeadLetterActions({ client, incident, onChange }: CauseProps) {
+  const title = formatTitle(incident);
   const filter = toDeadLetterFilter(incident);
-  const advice = adviseOnTimeouts(incident) ?? (incident.long_requests && LONG_REQUEST_ADVICE[incident.long_requests]);
+  return (
+    <>
+      <a class="small quiet" href={failuresUrl(filter)} aria-label={`Failed runs: ${title}`}>
+        Failed runs
+      </a>
+      <FailureActions
+        client={client}
+        filter={toSharedQuery(filter, Date.now())}
+        description={title}
+        onDone={onChange}
+      />
+    </>
+  );
+}
+
+function Cause({ client, incident, onChange }: CauseProps) {
+  const advice = incident.outcome_unknown
+    ? UNKNOWN_OUTCOME_ADVICE
+    : (adviseOnTimeouts(incident) ?? (incident.long_requests && LONG_REQUEST_ADVICE[incident.long_requests]));
   const upstream = useUpstreamTask(client, incident.tasks[0]?.namespace, incident.upstream);
   const href = upstream === null || upstream === 'missing' ? incidentUrl(incident) : `#/tasks/${upstream.id}`;
   return (
     <div class="incident-cause">
       <a class="row-link" href={href}>
-        {title}
+        {formatTitle(incident)}
       </a>
       {incident.kind === 'failed_runs' && incident.job !== undefined && (
         <HandlerMessage client={client} incident={incident} />
       )}
       {advice && <span class="small quiet">{advice}</span>}
-      {!incident.dead_letters ? null : filter === null ? (
-        <a
-          class="small quiet"
-          href={failuresUrl({ target: incident.target ?? '' })}
-          aria-label={`Failed runs: ${title}`}
-        >
-          Failed runs
-        </a>
-      ) : (
-        <FailureActions client={client} filter={filter} description={title} onDone={onChange} />
-      )}
+      {incident.dead_letters ? <DeadLetterActions client={client} incident={incident} onChange={onChange} /> : null}
     </div>
   );
 }

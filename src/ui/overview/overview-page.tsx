@@ -14,6 +14,7 @@ import { ClusterState, ClusterWarnings } from './cluster-state.tsx';
 import { HealthTiles } from './health-tiles.tsx';
 import { IncidentsPanel } from './incidents.tsx';
 import { NextRunsPanel } from './next-runs.tsx';
+import { UnresolvedRunsPanel } from './unresolved-runs.tsx';
 
 /** Events trigger reloads. Polling is needed as well, because a run becomes blocked without an event. */
 const HEALTH_REFRESH = { intervalMs: 5_000, throttleMs: 4_000 };
@@ -49,6 +50,7 @@ export function OverviewPage({ page }: { readonly page: PageContext }) {
         <>
           <HealthTiles report={isStale ? null : value} />
           <IncidentsPanel client={client} report={value} isStale={isStale} onChange={reload} />
+          {isStale ? null : <UnresolvedRunsPanel page={page} />}
           {isStale ? null : <NextRunsPanel page={page} />}
           {!isStale && value ? <OneTimeWork page={page} kinds={value.kinds} /> : null}
         </>

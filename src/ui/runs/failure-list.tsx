@@ -1,7 +1,5 @@
 import { ChevronRight, CircleX } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
-import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
-import { getTargetOrigin } from '../../tasks/callbacks/target-filter.ts';
 import type { FailureCause, FailureCausesResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Fetched } from '../components/fetched.tsx';
@@ -19,6 +17,7 @@ import { FailureActions } from './failure-actions.tsx';
 import { ExampleMessage, FailureGroups } from './failure-groups.tsx';
 import type { RunListProps } from './run-list.tsx';
 import { toSharedQuery } from './run-query.ts';
+import { UnknownRuns } from './unknown-runs.tsx';
 
 const PAGE_SIZE = 50;
 /** The list is also polled, because the live event stream may disconnect. */
@@ -28,9 +27,7 @@ const RELOAD_THROTTLE_MS = 3_000;
 /** Lists the causes of permanently failed runs: one row per cause, which expands to show its tasks. */
 export function FailureList(props: RunListProps) {
   const { page, filter, cursors } = props;
-  // Here `target` is a text prefix, so `xcron://shop` alone would also select `xcron://shop.eu` of another namespace.
-  const origin = parseWorkerTarget(filter.target) ? { origin: getTargetOrigin(filter.target) } : {};
-  const apiFilter = { ...toSharedQuery(filter, Date.now()), ...origin };
+  const apiFilter = toSharedQuery(filter, Date.now());
   const position = getPagePosition(failuresUrl({ ...filter, open: '' }), cursors);
   const query = { ...apiFilter, limit: PAGE_SIZE, cursor: position.cursor };
   const path = scopePath(useSelectedNamespace(), 'v1/dead-letters/causes');
@@ -48,6 +45,7 @@ export function FailureList(props: RunListProps) {
   const actions = <FailureActions client={page.client} filter={apiFilter} description={null} onDone={reload} />;
   return (
     <>
+      <UnknownRuns page={page} filter={filter} />
       <Panel title="Failures by cause" icon={CircleX} actions={value?.items.length ? actions : undefined}>
         <div aria-busy={!current}>
           <Fetched

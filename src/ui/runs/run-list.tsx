@@ -10,7 +10,7 @@ import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
 import { type PageCursors, type RunListFilter, runsUrl } from '../route.ts';
 import { useQueuedOccurrences } from './queued-occurrences.ts';
-import { IN_PROGRESS_STATES, QUEUED_STATE, toRunQuery } from './run-query.ts';
+import { IN_PROGRESS_STATES, isOneJobType, QUEUED_STATE, toRunQuery } from './run-query.ts';
 import { RunTable } from './run-table.tsx';
 
 const PAGE_SIZE = 50;
@@ -35,7 +35,7 @@ export function RunList({ page, filter, cursors }: RunListProps) {
   const fetched = useFetch<ResponseOf<'listAllExecutions'>>(page.client, 'v1/executions', query, POLL_INTERVAL_MS);
   const { problem, current } = fetched;
   const showsQueued = ['', QUEUED_STATE, IN_PROGRESS_STATES].includes(filter.state);
-  const listsOccurrences = showsQueued && position.cursor === null;
+  const listsOccurrences = showsQueued && filter.reason === '' && filter.error_type === '' && position.cursor === null;
   const occurrences = useQueuedOccurrences(page.client, filter, listsOccurrences, POLL_INTERVAL_MS);
   const reload = (): void => {
     fetched.reload();
@@ -79,7 +79,7 @@ export function RunList({ page, filter, cursors }: RunListProps) {
             )
           }
         >
-          {() => <RunTable runs={runs} isOneJobType={filter.job !== ''} />}
+          {() => <RunTable runs={runs} isOneJobType={isOneJobType(filter)} />}
         </Fetched>
       </div>
       {isPartial ? (

@@ -25,11 +25,16 @@ export function RunMarks({ task }: { readonly task: TaskWithRuns }) {
   );
 }
 
+function describeMissingRuns({ run_count, finished_at }: TaskWithRuns): string {
+  if (run_count > 0) return 'run discarded or no longer stored';
+  return finished_at === null ? 'no runs yet' : 'never sent';
+}
+
 /** Summarizes a task's latest run, such as "failed 3 min ago: 500". */
 export function NewestRun({ task, ...blockers }: RunBlockers & { readonly task: TaskWithRuns }) {
   const nowMs = useNow();
   const [newest] = listRecentRuns(task);
-  if (newest === undefined) return <span class="quiet">no runs yet</span>;
+  if (newest === undefined) return <span class="quiet">{describeMissingRuns(task)}</span>;
   const atMs = Date.parse(newest.ended_at ?? newest.scheduled_at);
   return (
     <time

@@ -7,11 +7,14 @@ import { getDisplayZone } from '../components/time-zone.ts';
 import type { RunListFilter } from '../route.ts';
 
 export const IN_PROGRESS_STATES = 'attempting,running,waiting';
+export const FAILING_STATES = `failed,${IN_PROGRESS_STATES}`;
 /** The API has no such state, so the page requests the runs in progress and keeps those whose `queued` is set. */
 export const QUEUED_STATE = 'queued';
 
 export const showsNotifications = ({ notifications, tag, target }: RunListFilter): boolean =>
   notifications === 'true' || tag === NOTIFICATION_TAG || target === MAIL_TARGET;
+
+export const isOneJobType = ({ job }: RunListFilter): boolean => job !== '' && job !== '-';
 
 /** Relative ranges are rounded to this step, so that the API query does not change on every render. */
 const ROUNDING_MS = 60_000;
@@ -29,12 +32,12 @@ export function resolveTimeBound(text: string, nowMs: number): string {
 
 /** Converts the filter in the page URL to the parameters that the lists of runs and of dead letters share. */
 export function toSharedQuery(filter: RunListFilter, nowMs: number): Readonly<Record<string, string>> {
-  const { task, name, job, tag, target } = filter;
+  const { task, name, job, tag, target, reason, error_type } = filter;
   // Runs are indexed by app and job type together.
-  const app = job === '' ? '' : (parseWorkerTarget(target)?.name ?? '');
+  const app = isOneJobType(filter) ? (parseWorkerTarget(target)?.name ?? '') : '';
   const from = resolveTimeBound(filter.from, nowMs);
   const to = resolveTimeBound(filter.to, nowMs);
-  const query = { task_id: task, name, app, job, tag, target, from, to };
+  const query = { task_id: task, name, app, job, tag, target, reason, error_type, from, to };
   return Object.fromEntries(Object.entries(query).filter(([, value]) => value !== ''));
 }
 

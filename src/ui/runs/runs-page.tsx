@@ -13,8 +13,10 @@ const TABS = [
 ] as const;
 const LISTS = { runs: RunList, failed: FailureList, missed: MissedList };
 
-export function RunsPage({ view, ...props }: RunListProps & { readonly view: RunView }) {
+export function RunsPage({ view: routeView, ...props }: RunListProps & { readonly view: RunView }) {
   const { page, filter } = props;
+  // Most missed due times never get a run, so only their own list has them.
+  const view = routeView === 'runs' && filter.state === 'skipped' ? 'missed' : routeView;
   const shared = { ...filter, state: '', notifications: '', open: '' };
   const isFiltered = runsUrl({ ...filter, open: '' }) !== runsUrl({});
   const List = LISTS[view];

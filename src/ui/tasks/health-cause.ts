@@ -9,8 +9,11 @@ export interface Subject {
   readonly label: string;
 }
 
-/** Describes why a task is not healthy, as the parts of one phrase. */
-export function describeHealthCause(cause: NonNullable<Task['health_cause']>): readonly (string | Subject)[] {
+/** Describes why a task is not healthy, as the parts of one phrase. `isUnknown` is the state of its failing run. */
+export function describeHealthCause(
+  cause: NonNullable<Task['health_cause']>,
+  isUnknown = false,
+): readonly (string | Subject)[] {
   const { kind, name, heartbeats_stopped, interrupted, upstream, missing_upstream } = cause;
   const named = (noun: string, subject: Subject['kind'] = 'target'): readonly (string | Subject)[] =>
     name === null ? [`its ${noun}`] : [`${noun} `, { kind: subject, label: name }];
@@ -23,6 +26,7 @@ export function describeHealthCause(cause: NonNullable<Task['health_cause']>): r
       return [...named('worker'), heartbeats_stopped ? ' sends no heartbeats for a running job' : ' is not connected'];
     case 'failed_runs':
       if (missing_upstream !== undefined) return [describeMissingUpstream(isolateBidi(missing_upstream))];
+      if (isUnknown) return ['the outcome of the latest attempt at ', ...named('target'), ' is unknown'];
       if (interrupted) return ['its workers keep stopping before the job finishes'];
       return parseWorkerTarget(name)
         ? ['the latest attempt failed']

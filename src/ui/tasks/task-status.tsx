@@ -1,14 +1,16 @@
 import type { ComponentChildren } from 'preact';
 import { formatDuration } from '../../lib/text/format-duration.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
+import { UNKNOWN_OUTCOME_ADVICE } from '../../tasks/runs/failure-reason.ts';
 import { describeMissingUpstream } from '../../tasks/upstream/upstream.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
+import { Alert } from '../components/alert.tsx';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
 import { isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';
 import { formatStartTime } from '../components/relative-time.ts';
 import { useNow } from '../components/timestamp.tsx';
-import { limitUrl, targetUrl } from '../route.ts';
+import { failuresUrl, limitUrl, runsUrl, targetUrl } from '../route.ts';
 import { WaitCause } from '../runs/wait-cause.tsx';
 import { describeHealthCause, type Subject } from './health-cause.ts';
 
@@ -26,10 +28,12 @@ export function TaskStatus({ task, runs }: TaskStatusProps) {
   const { health, health_since, health_cause } = task;
   const queued = [task, ...runs].flatMap((one) => one.queued ?? []);
   const [oldest] = queued.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
-  if (health_cause === null && oldest === undefined) return null;
+  if (health_cause === null && oldest === undefined) return <NeverSentAlert task={task} />;
   const { tone, icon: Icon } = HEALTH_STYLES[health_cause === null ? 'blocked' : health];
   // Such a run has not called the target that the cause names.
   const lacksUpstream = health_cause?.kind === 'failed_runs' && task.last_run?.error === 'upstream_missing';
+  const failing = runs.find(({ state, failures }) => state === 'unknown' || state === 'failed' || failures > 0);
+  const isUnknown = failing?.state === 'unknown';
   // The alert about the target gives the start of an outage.
   const since =
     health_since === null || health_cause?.kind === 'target_down'
@@ -45,8 +49,13 @@ export function TaskStatus({ task, runs }: TaskStatusProps) {
               <strong>{`${health.charAt(0).toUpperCase()}${health.slice(1)}${since}:`}</strong>{' '}
               {lacksUpstream
                 ? adviseOnMissingUpstream(health_cause.missing_upstream)
-                : describeHealthCause(health_cause).map(renderPart)}
+                : describeHealthCause(health_cause, isUnknown).map(renderPart)}
               .{health === 'overdue' && task.state === 'paused' ? ' The task is paused.' : ''}
+            </p>
+          )}
+          {isUnknown && (
+            <p>
+              {UNKNOWN_OUTCOME_ADVICE} <a href={failuresUrl({ task: task.id })}>Resolve the run</a>
             </p>
           )}
           <AlertProgress task={task} />
@@ -61,6 +70,15 @@ export function TaskStatus({ task, runs }: TaskStatusProps) {
         </div>
       </div>
     </section>
+  );
+}
+
+function NeverSentAlert({ task: { id, state, run_count } }: Pick<TaskStatusProps, 'task'>) {
+  if (state !== 'completed' || run_count > 0) return null;
+  return (
+    <Alert kind="warn" title="The task has ended, and was never sent">
+      <a href={runsUrl({ task: id }, 'missed')}>Show its missed runs</a>
+    </Alert>
   );
 }
 

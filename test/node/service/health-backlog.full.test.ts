@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HEALTH_CANDIDATES_MAX } from '../../../src/node/service/limits.ts';
-import { BLOCKED_AFTER_MS } from '../../../src/tasks/limits.ts';
+import { BACKLOG_BLOCKED_AFTER_MS } from '../../../src/tasks/limits.ts';
 import { startPolledCluster } from './polled-cluster.ts';
 
 const BATCH_SIZE = 125;
@@ -25,7 +25,7 @@ test('a backlog that fills the health report hides no later incident', async (t)
   for (let count = 0; count < 4; count += 1) await create({ limit: 'smtp', callback: { url: 'http://smtp.example/' } });
   await enqueue({ app: 'mail', job: 'digest' }, 7);
   await enqueue({ app: 'billing', job: 'charge' }, 20, '/v1/namespaces/acme/jobs');
-  for (const untilMs = clock.nowMs() + BLOCKED_AFTER_MS; clock.nowMs() <= untilMs;)
+  for (const untilMs = clock.nowMs() + BACKLOG_BLOCKED_AFTER_MS; clock.nowMs() <= untilMs;)
     await poll({ jobs: ['send'], take: 1, waitMs: 1_000 });
 
   assert.deepEqual((await listIncidents()).toSorted(), [

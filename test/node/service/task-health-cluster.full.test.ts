@@ -109,7 +109,7 @@ test('every node reports the same blocked tasks and causes, and reports the lack
   for (let count = 0; count < 10; count += 1) await create('https://narrow.example/', { schedule });
   await create('xcron://billing/run', { schedule });
   await create('https://slow.example/', { overlap: 'queue' });
-  await pass(12_000);
+  await pass(37_000);
   for (const one of cluster.nodes())
     assert.deepEqual(await listIncidents(one.node), [
       ['no_worker', 'xcron://billing', 'blocked', 1],

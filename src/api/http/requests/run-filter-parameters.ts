@@ -1,4 +1,5 @@
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { ERROR_TYPE_CHARS_MAX } from '../../../tasks/limits.ts';
 import { parseTargetKeys } from '../../../tasks/retries/outage.ts';
 import { optionalText } from '../../admin/schema-builders.ts';
 import { TASK_NAME_CHARS_MAX } from '../limits.ts';
@@ -13,6 +14,17 @@ export const NAME_FILTER_PARAMETERS = {
   ),
   app: optionalText(64, 'Runs of the jobs of this worker name.'),
   job: optionalText(TASK_NAME_CHARS_MAX, 'Runs of this job type, or `-` for tasks that have none.'),
+};
+
+export const REASON_PARAMETERS = {
+  reason: optionalText(
+    100,
+    'Runs whose last failed attempt ended with this HTTP status or error, such as `500` or `total_timeout`.',
+  ),
+  error_type: optionalText(
+    ERROR_TYPE_CHARS_MAX,
+    'Runs whose last failed attempt threw this type of error, or `-` for none.',
+  ),
 };
 
 export const TARGET_PARAMETER = optionalText(

@@ -254,17 +254,16 @@ function prepareIndexReader(database: Database.Database): (query: ExecutionQuery
   const earlier = byTime<[number, number]>('< ? AND scheduled_at >= ?', 'scheduled_at DESC, task_id DESC, run DESC');
 
   // The runs in these states have their own index. While they are few, sorting them costs no more than one step.
-  const byState = Object.entries({ failed: 'executions_failed', attempting: 'executions_open' }).map(
-    ([state, index]) => {
-      const source = `FROM executions INDEXED BY ${index} WHERE state = '${state}'`;
-      const surplus = database.prepare(`SELECT 1 ${source} LIMIT 1 OFFSET ${EXECUTION_SCAN_ROWS_MAX}`);
-      const sorted = database.prepare<[number, bigint, number], IndexRow>(
-        `SELECT ${SCHEDULED_AT_SQL} AS at, CAST(task_id AS TEXT), run, state ${source}
+  const indexes = { failed: 'executions_failed', attempting: 'executions_open', unknown: 'executions_unknown' };
+  const byState = Object.entries(indexes).map(([state, index]) => {
+    const source = `FROM executions INDEXED BY ${index} WHERE state = '${state}'`;
+    const surplus = database.prepare(`SELECT 1 ${source} LIMIT 1 OFFSET ${EXECUTION_SCAN_ROWS_MAX}`);
+    const sorted = database.prepare<[number, bigint, number], IndexRow>(
+      `SELECT ${SCHEDULED_AT_SQL} AS at, CAST(task_id AS TEXT), run, state ${source}
          AND (at, task_id, run) < (?, ?, ?) ORDER BY at DESC, task_id DESC, run DESC`,
-      );
-      return { state, surplus, sorted: sorted.raw() };
-    },
-  );
+    );
+    return { state, surplus, sorted: sorted.raw() };
+  });
 
   function* readRestOfInstant({ scheduledAtMs, taskId, run }: ExecutionPosition): Generator<IndexRow> {
     yield* sameTask.iterate(scheduledAtMs, BigInt(taskId), run);

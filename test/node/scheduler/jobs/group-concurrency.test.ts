@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Replica } from '../../../../src/node/replication/replica.ts';
-import { BLOCKED_AFTER_MS } from '../../../../src/tasks/limits.ts';
+import { BACKLOG_BLOCKED_AFTER_MS } from '../../../../src/tasks/limits.ts';
 import { describeWaitCause } from '../../../../src/tasks/runs/waits.ts';
 import { startPolledCluster } from '../../service/polled-cluster.ts';
 
@@ -140,7 +140,7 @@ test('a parked job names its group as the cause, not its named limit', async (t)
   await call('POST', '/v1/cluster/set-limit', { name: 'db', concurrency: 5 });
   const [, parked = ''] = await enqueue(job('a1', { timeout: '5m' }), job('a2', { limit: 'db' }));
   assert.equal(await takeAll(), 'a1');
-  for (let waitedMs = 0; waitedMs < BLOCKED_AFTER_MS; waitedMs += 10_000) await takeAll(10_000);
+  for (let waitedMs = 0; waitedMs < BACKLOG_BLOCKED_AFTER_MS; waitedMs += 10_000) await takeAll(10_000);
   const { queued, health_cause } = await call('GET', parked);
   assert.equal(describeWaitCause(queued), 'behind the concurrency limit of its group');
   assert.deepEqual(health_cause, { kind: 'limit', name: null });

@@ -18,6 +18,7 @@ import {
 import {
   NAME_FILTER_PARAMETERS,
   parseTargetParameter,
+  REASON_PARAMETERS,
   TARGET_PARAMETER,
 } from '../../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
@@ -63,6 +64,7 @@ export const listAllExecutionsRoute = defineRoute({
     tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
     ...NAME_FILTER_PARAMETERS,
     target: TARGET_PARAMETER,
+    ...REASON_PARAMETERS,
     namespace: optionalText(64, 'the name of the namespace whose runs are listed', NAMESPACE_PATTERN),
     from: optionalText(
       TIME_BOUND_CHARS_MAX,
@@ -109,7 +111,7 @@ function parseFilter(query: ApiRequest['query'], nowMs: number): Result<Executio
   const invalid = (name: string, message: string) => refused(fieldError('validation_failed', `/${name}`, message));
   const parseOptional = <T>(text: string | undefined, parse: (text: string) => T | null) =>
     text === undefined ? undefined : parse(text);
-  const { tag, namespace, app, job, name } = query;
+  const { tag, namespace, app, job, name, reason, error_type } = query;
   const states = query.state === undefined ? undefined : parseStates(query.state);
   const taskId = parseOptional(query.task_id, parseTaskId);
   if (taskId === null) return invalid('task_id', 'must be the id of a task');
@@ -130,6 +132,8 @@ function parseFilter(query: ApiRequest['query'], nowMs: number): Result<Executio
     job,
     name,
     target: target.value,
+    reason,
+    error_type,
     namespace,
     fromMs,
     toMs,

@@ -1,7 +1,9 @@
 import type { Consistency } from '../../../../node/service/reads/dispatcher.ts';
 import { buildTaskHistory } from '../../../../tasks/evolve/task-history.ts';
 import type { Execution } from '../../../../tasks/execution.ts';
-import { parseTaskId, type TaskId } from '../../../../tasks/task.ts';
+import type { SchedulePlanner } from '../../../../tasks/occurrences/due-times.ts';
+import { parseTaskId, type TaskId, type TaskRecord } from '../../../../tasks/task.ts';
+import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import type { JsonOf } from '../../../admin/schema-builders.ts';
 import { EXECUTION_ID_SCAN_MAX } from '../../limits.ts';
 import {
@@ -208,8 +210,18 @@ const listEvents = defineRoute({
   async handle(request, { node }) {
     const task = await findTaskSummary(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
-    return pageResponse(eventPageSchema, { items: buildTaskHistory(task).map(toTaskRecordJson) }, null);
+    const items = buildTaskHistory(task).map((record) => toTaskRecordJson(endAtDueTime(record, task, node.planner)));
+    return pageResponse(eventPageSchema, { items }, null);
   },
 });
+
+/** A skipped range is stored up to the time of the skip. After a change of the task, its due times are not known. */
+function endAtDueTime(record: TaskRecord, { definition, records }: TaskSummary, planner: SchedulePlanner): TaskRecord {
+  const { atMs, fromMs, throughMs } = record;
+  if (fromMs === undefined || throughMs === undefined) return record;
+  const wasChanged = records.some((one) => one.type === 'TaskUpdated' && one.atMs >= atMs);
+  if (wasChanged || planner.nextFireMs(definition.schedule, fromMs - 1) !== fromMs) return record;
+  return { ...record, throughMs: planner.latestFireMs(definition.schedule, fromMs, throughMs) };
+}
 
 export const executionRoutes = [listExecutions, readExecution, readExecutionById, cancelExecution, listEvents];

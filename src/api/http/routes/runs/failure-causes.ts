@@ -1,6 +1,7 @@
 import type { RunFailure } from '../../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
 import type { DeliveryGuarantee } from '../../../../tasks/fields/choices.ts';
+import { formatFailureReason } from '../../../../tasks/runs/failure-reason.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { FAILURES_GROUPED_MAX } from '../../limits.ts';
@@ -9,7 +10,7 @@ import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { failureCausesSchema } from '../../responses/schemas.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
-import { FAILURE_FILTER_PARAMETERS, formatFailureReason, scanFailures } from './failure-filter.ts';
+import { FAILURE_FILTER_PARAMETERS, scanFailures } from './failure-filter.ts';
 
 /** Dead letters grouped by target, job type, reason and error type, so that one outage or bug appears as one row. */
 

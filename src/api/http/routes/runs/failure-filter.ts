@@ -6,8 +6,8 @@ import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
 import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
 import { DELIVERY_GUARANTEES } from '../../../../tasks/fields/choices.ts';
 import { matchesNameFilter, type NameFilter } from '../../../../tasks/jobs/name-filter.ts';
-import { ERROR_TYPE_CHARS_MAX } from '../../../../tasks/limits.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
+import { matchesFailureReason } from '../../../../tasks/runs/failure-reason.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { DefinitionSummary, TaskSummary } from '../../../../tasks/task-summary.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';
@@ -16,6 +16,7 @@ import { decodeDeadLetterCursor, EXECUTION_PAGE_LIMITS, parsePageQuery } from '.
 import {
   NAME_FILTER_PARAMETERS,
   parseTargetParameter,
+  REASON_PARAMETERS,
   TARGET_PARAMETER,
 } from '../../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
@@ -31,11 +32,7 @@ export const FAILURE_FILTER_PARAMETERS = {
   tag: optionalText(TAG_CHARS_MAX, 'Runs of tasks with this tag.'),
   ...NAME_FILTER_PARAMETERS,
   target: TARGET_PARAMETER,
-  reason: optionalText(
-    100,
-    'Runs whose last attempt ended with this HTTP status or error, such as `500` or `timeout`.',
-  ),
-  error_type: optionalText(ERROR_TYPE_CHARS_MAX, 'Runs whose last attempt threw this type of error, or `-` for none.'),
+  ...REASON_PARAMETERS,
   origin: optionalText(
     300,
     'Runs of exactly this target, in the format of the `target` field in lists: scheme, host and port.',
@@ -97,17 +94,6 @@ export function parseFailureFilter(filter: FailureFilter): Result<FailureFilter,
   );
 }
 
-export const formatFailureReason = ({ status, error }: Pick<RunFailure, 'status' | 'error'>): string =>
-  status === null ? (error ?? 'unknown') : String(status);
-
-/** Applies the fields of the filter that depend on the last attempt. */
-export const matchesLastAttempt = (
-  { reason, error_type }: FailureFilter,
-  { status = null, error = null, errorType }: Partial<Pick<RunFailure, 'status' | 'error' | 'errorType'>> = {},
-): boolean =>
-  (reason === undefined || formatFailureReason({ status, error }) === reason) &&
-  (error_type === undefined || (errorType ?? '-') === error_type);
-
 interface FailureRange {
   readonly fromMs: number;
   /** The exclusive upper bound, or null if the range has no end. */
@@ -159,7 +145,7 @@ export async function scanFailures(
     for (const { row: failure, task } of rows) {
       if (failure.endedAtMs < range.value.fromMs) return ok(null);
       if (
-        matchesLastAttempt(query, failure) &&
+        matchesFailureReason(query, failure) &&
         matchesFailureFilter(task, filter.value) &&
         !visit(failure, task, limit)
       )

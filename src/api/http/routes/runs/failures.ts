@@ -3,6 +3,7 @@ import type { SchedulerNode } from '../../../../node/api.ts';
 import type { ExecutionWithTask } from '../../../../node/service/reads/run-reads.ts';
 import type { DeadLetter, RunFailure } from '../../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
+import { formatFailureReason, matchesFailureReason } from '../../../../tasks/runs/failure-reason.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, FAILURES_GROUPED_MAX } from '../../limits.ts';
@@ -41,9 +42,7 @@ import { buildTaskResponse } from '../tasks/tasks.ts';
 import { failureCausesRoute } from './failure-causes.ts';
 import {
   FAILURE_FILTER_PARAMETERS,
-  formatFailureReason,
   matchesFailureFilter,
-  matchesLastAttempt,
   parseFailureFilter,
   parseFailureRange,
   scanFailures,
@@ -278,7 +277,7 @@ function createBulkHandler(type: RunCommandType) {
     const nameError = cursor === null ? await refusePartialName(context.node, filter, signal) : null;
     if (nameError !== null) return nameError;
     const isMatch = ({ task, execution }: ExecutionWithTask): boolean =>
-      matchesFailureFilter(task, taskFilter) && matchesLastAttempt(filter, execution.attempts.at(-1));
+      matchesFailureFilter(task, taskFilter) && matchesFailureReason(filter, execution.attempts.at(-1));
     let scanned = 0;
     let matched = 0;
     let done = 0;

@@ -1,11 +1,12 @@
+import { Type } from 'typebox';
 import type { WithTask } from '../../../../node/service/reads/definition.ts';
 import type { MissedDueTimes } from '../../../../store/state/projection-protocol.ts';
 import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
 import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
-import type { DueSpan, TaskId, TaskRecord } from '../../../../tasks/task.ts';
+import type { TaskId, TaskRecord } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
-import { optionalText } from '../../../admin/schema-builders.ts';
+import { closedObject, countSchema, optionalText } from '../../../admin/schema-builders.ts';
 import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -21,6 +22,7 @@ import {
   TARGET_PARAMETER,
 } from '../../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
+import { enumSchema } from '../../requests/task-schema.ts';
 import {
   INVALID_TIME_BOUND_MESSAGE,
   parseTimeBound,
@@ -32,9 +34,14 @@ import type { BodyOf } from '../../responses/checked-json.ts';
 import { missedRunsSchema, pageSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
-import { createRangeTrimmer, type RangeTrimmer } from './still-missed.ts';
+import { createRangeTrimmer, type MissedRange, type RangeTrimmer } from './still-missed.ts';
 
 /** /v1/missed: the due times of all tasks that were skipped and not sent since, so that a user can backfill some of them. */
+
+export const countedMissedRunsSchema = closedObject({
+  ...missedRunsSchema.properties,
+  count: Type.Optional(countSchema('How many times are still missed. Absent if the schedule no longer has them.')),
+});
 
 export const listMissedRoute = defineRoute({
   id: 'listMissed',
@@ -54,11 +61,14 @@ export const listMissedRoute = defineRoute({
       'Due times that were skipped since then: a duration such as `7d`, a date in UTC, or a timestamp.',
     ),
     until: optionalText(TIME_BOUND_CHARS_MAX, 'The end of that range (exclusive), in the same forms.'),
+    dead_letters: Type.Optional(
+      enumSchema(['true', 'false'], '`false` omits the due times that have a dead letter, as after `start_within`.'),
+    ),
   }),
   success: {
     status: 200,
     description: 'One page. It can be shorter than `limit` even if more pages follow.',
-    schema: pageSchema(missedRunsSchema),
+    schema: pageSchema(countedMissedRunsSchema),
   },
   errors: ['cursor_refused'],
   async handle({ query, signal }, { node, clock }) {
@@ -96,7 +106,8 @@ export const listMissedRoute = defineRoute({
     const listed: ListedRange[] = [];
     for (const one of matching) {
       if (listed.length > limit) break;
-      const trim = trimmers.get(one.task.taskId) ?? (await createRangeTrimmer(one.task, node));
+      const trim =
+        trimmers.get(one.task.taskId) ?? (await createRangeTrimmer(one.task, node, query.dead_letters === 'false'));
       if ('failed' in trim) {
         if (trim.code === 'task_not_found') continue;
         return trim;
@@ -106,7 +117,7 @@ export const listMissedRoute = defineRoute({
       if (left !== null) listed.push({ ...one, left });
     }
     return buildPageResponse(
-      missedRunsSchema,
+      countedMissedRunsSchema,
       listed,
       limit,
       missedJson,
@@ -117,13 +128,13 @@ export const listMissedRoute = defineRoute({
 });
 
 /** `left` is the part of the row that is still missed. */
-type ListedRange = WithTask<MissedDueTimes> & { readonly left: DueSpan };
+type ListedRange = WithTask<MissedDueTimes> & { readonly left: MissedRange };
 
 /** The overdue runs of a paused task have no record yet. */
 const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): Partial<TaskRecord> =>
   task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs) ?? { reason: 'changed' };
 
-function missedJson(row: ListedRange): BodyOf<typeof missedRunsSchema> {
+function missedJson(row: ListedRange): BodyOf<typeof countedMissedRunsSchema> {
   const { task, row: missed, left } = row;
   const { reason, nominalMs, hasFailedRun } = findRecord(row);
   return {
@@ -131,6 +142,7 @@ function missedJson(row: ListedRange): BodyOf<typeof missedRunsSchema> {
     at: toTimestamp(missed.atMs),
     from: toTimestamp(left.fromMs),
     through: toTimestamp(left.throughMs),
+    count: left.count,
     nominal_at: nominalMs === undefined ? undefined : toTimestamp(nominalMs),
     reason,
     has_failed_run: hasFailedRun,

@@ -23,7 +23,13 @@ export const incidentSchema = closedObject({
   target: nullable('string', 'The target or the worker. For a notification, only the origin of its URL.'),
   limit: nullable('string', 'The name of the limit. Null for the limit of a group.'),
   cause: nullable('string', 'The status or the error, such as `HTTP 503` or `timeout`.'),
-  job: Type.Optional(Type.String({ description: 'For `failed_runs` of jobs: the job type.' })),
+  reason: Type.Optional(
+    Type.String({ description: 'For `failed_runs`: the `reason` that selects their dead letters.' }),
+  ),
+  outcome_unknown: Type.Optional(
+    Type.Boolean({ description: 'For `failed_runs`: true if the runs have ended as `unknown`.' }),
+  ),
+  job: Type.Optional(Type.String({ description: 'For `failed_runs` and `scheduling_paused` of jobs: the job type.' })),
   error_type: Type.Optional(Type.String({ description: 'The type of the error that the handler threw.' })),
   heartbeats_stopped: Type.Optional(
     Type.Boolean({ description: 'For `no_worker`: true if the worker of a running job has stopped polling.' }),
@@ -146,6 +152,8 @@ const toIncidentJson = ({
   target: cause.target,
   limit: cause.limit,
   cause: cause.detail,
+  reason: cause.reason,
+  outcome_unknown: cause.isUnknown,
   job: cause.job,
   error_type: cause.errorType,
   heartbeats_stopped: cause.isSilent,

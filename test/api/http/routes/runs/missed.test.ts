@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { missedRunsSchema, pageSchema } from '../../../../../src/api/http/responses/schemas.ts';
+import { pageSchema } from '../../../../../src/api/http/responses/schemas.ts';
+import { countedMissedRunsSchema } from '../../../../../src/api/http/routes/runs/missed.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from '../../test-server.ts';
 
-const conforms = Compile(pageSchema(missedRunsSchema));
+const conforms = Compile(pageSchema(countedMissedRunsSchema));
 
 test('/v1/missed lists missed due times with their tasks, newest first, with pagination', async () => {
   const server = createTestServer();

@@ -38,12 +38,12 @@ test('a time that has missed its start_within leaves both lists, and is sent onc
 
 test('a range loses the times that are sent, and a time that fails moves to the failures', async (t) => {
   const { listMissed, backfill, statuses } = await startAfterDowntime(t, { misfire: 'skip' });
-  assert.deepEqual(await listMissed(), ['02:00-04:29']);
+  assert.deepEqual(await listMissed(), ['02:00-04:00']);
   await backfill('2027-03-01T02:00:00Z');
-  assert.deepEqual(await listMissed(), ['03:00-04:29']);
+  assert.deepEqual(await listMissed(), ['03:00-04:00']);
   statuses.sync = 400;
   await backfill('2027-03-01T04:00:00Z');
-  assert.deepEqual(await listMissed(), ['03:00-03:59']);
+  assert.deepEqual(await listMissed(), ['03:00-03:00']);
   await backfill('2027-03-01T03:00:00Z');
   assert.deepEqual(await listMissed(), []);
 });
@@ -58,4 +58,13 @@ test('a long range is not listed while its backfill is queued, and returns if th
   assert.deepEqual([before, await listMissed()], [['01:31-04:29'], []]);
   await client().stopBackfill({ key: 'sync' });
   assert.deepEqual(await listMissed(), before);
+});
+
+test('a range counts its times, without those that a backfill has sent from its middle', async (t) => {
+  const { readMissed, backfill } = await startAfterDowntime(t, { schedule: '* * * * *', misfire: 'skip' });
+  const readCounts = async () => (await readMissed()).map(({ count }) => count);
+  assert.deepEqual(await readCounts(), [179]);
+  await backfill('2027-03-01T01:40:00Z');
+  await backfill('2027-03-01T04:00:00Z', '2027-03-01T04:01:00Z');
+  assert.deepEqual(await readCounts(), [176]);
 });
