@@ -4,7 +4,7 @@ import { sendJson } from '../../harness/client.ts';
 
 /** Fills a node through its API, so that its state is one that users can have. */
 
-export const TEAMS = 10;
+const TEAMS = 10;
 const SCHEDULES = 1_000;
 const JOBS = 20_000;
 const DAYS_OF_HISTORY = 10;
