@@ -33,13 +33,15 @@ async function setUp(t: TestContext) {
     const read = await client.health();
     assert.ok(conforms.Check(read), JSON.stringify(read));
     const { items } = (await (await send('/v1/tasks?notifications=false&limit=1000&runs=1')).json()) as {
-      items: { name: string; health: HealthState }[];
+      items: { name: string; state: string; health: HealthState }[];
     };
     assert.equal(read.tasks.total, items.length);
     // The released `xcron export` would write these fields into its file.
     assert.doesNotMatch(await (await send('/v1/tasks')).text(), /"(?:health|health_since|health_cause|queued)":/);
     for (const health of HEALTH_STATES) {
-      const names = items.filter((task) => task.health === health).map(({ name }) => name);
+      const names = items
+        .filter((task) => task.health === health && task.state !== 'cancelled')
+        .map(({ name }) => name);
       assert.deepEqual([read.tasks[health], await namesIn(health)], [names.length, names], health);
     }
     return read;
@@ -77,7 +79,15 @@ test('a paused task is overdue from its first missed deadline until it succeeds,
     );
   }
   const overdue = await report();
-  assert.deepEqual(overdue.tasks, { total: 1, overdue: 1, failing: 0, blocked: 0, paused: 0, healthy: 0 });
+  assert.deepEqual(overdue.tasks, {
+    total: 1,
+    overdue: 1,
+    failing: 0,
+    blocked: 0,
+    paused: 0,
+    healthy: 0,
+    cancelled: 0,
+  });
   assert.deepEqual(summarize(overdue), [['missed_deadline', 'overdue', null, null, 1]]);
   assert.deepEqual(await Array.fromAsync(client.list({ failing: true })), []);
   assert.match(await (await send('/metrics')).text(), /^xcron_task_health\{health="overdue"\} 1$/m);
@@ -116,7 +126,7 @@ test('eight tasks of one dead target are one incident, whether they failed or we
     ['failed_runs', 'failing', target.url, 'HTTP 400', 1],
     ['no_worker', 'blocked', 'xcron://billing', null, 1],
   ]);
-  assert.deepEqual(read.tasks, { total: 11, overdue: 0, failing: 2, blocked: 8, paused: 0, healthy: 1 });
+  assert.deepEqual(read.tasks, { total: 11, overdue: 0, failing: 2, blocked: 8, paused: 0, healthy: 1, cancelled: 0 });
   assert.deepEqual(
     read.incidents.map(({ since, tasks }) => [since.slice(0, 16), tasks.length]),
     [5, 1, 1].map((named) => ['2027-01-01T00:01', named]),
@@ -130,7 +140,15 @@ test('a failing task keeps the time of its first failure, also while paused, and
   await report();
   const paused = await client.pause(id);
   assert.deepEqual([paused.health, paused.health_since?.slice(0, 16)], ['failing', '2027-01-01T00:01']);
-  assert.deepEqual((await report()).tasks, { total: 1, overdue: 0, failing: 1, blocked: 0, paused: 0, healthy: 0 });
+  assert.deepEqual((await report()).tasks, {
+    total: 1,
+    overdue: 0,
+    failing: 1,
+    blocked: 0,
+    paused: 0,
+    healthy: 0,
+    cancelled: 0,
+  });
   target.respond = () => 204;
   await client.resume(id);
   await clock.advance('1m');
@@ -206,7 +224,8 @@ test('lists and bulk actions page through the tasks of one health state', async 
     failing: 0,
     blocked: 0,
     paused: 130,
-    healthy: 130,
+    healthy: 0,
+    cancelled: 130,
   });
 });
 

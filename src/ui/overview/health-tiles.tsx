@@ -24,7 +24,9 @@ const buildHealthFigures = (report: HealthReport | null): readonly KeyFigure[] =
       icon,
       value: count === null ? null : bound + formatCount(count),
       detail:
-        health === 'healthy' && counts !== null ? `of ${pluralize(counts.total, 'schedule', 'schedules')}` : undefined,
+        health === 'healthy' && counts !== null
+          ? `of ${pluralize(counts.total - counts.cancelled, 'schedule', 'schedules')}`
+          : undefined,
       tone: isProblem && count ? tone : undefined,
       href: taskListUrl({ health }),
     };

@@ -56,5 +56,5 @@ test('bulk actions, counts and next runs distinguish the kinds', async (t) => {
   await request('POST', '/v1/tasks/bulk/pause', { json: { filter: { recurring: false, one_time_jobs: false } } });
   assert.deepEqual(await listIds('schedule/upcoming'), [daily]);
   const { kinds } = await read('health');
-  assert.deepEqual([kinds.schedules.healthy, kinds.one_time_jobs.failing, kinds.one_time_http.paused], [2, 1, 1]);
+  assert.deepEqual([kinds.schedules.healthy, kinds.one_time_jobs.failing, kinds.one_time_http.paused], [1, 1, 1]);
 });

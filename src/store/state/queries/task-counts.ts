@@ -25,8 +25,8 @@ interface TableCounts {
   readonly recurring: number;
 }
 
-/** `paused` excludes notifications. */
-type ScopeCounts = Record<'all' | 'notifications' | 'paused', TableCounts>;
+/** `paused` and `cancelled` exclude notifications. */
+type ScopeCounts = Record<'all' | 'notifications' | 'paused' | 'cancelled', TableCounts>;
 
 const NO_TASKS: TableCounts = { tasks: 0, listed: 0, recurring: 0 };
 /** How many tasks of an index one request to the worker examines. */
@@ -41,7 +41,7 @@ export const COUNT_QUERIES = {
     prepare: prepareTaskTotals,
     async read({ flush, request, flushedCounts }, scope: TaskScope, signal?: AbortSignal): Promise<ScopeTotals> {
       await flush();
-      let counts: ScopeCounts = { all: NO_TASKS, notifications: NO_TASKS, paused: NO_TASKS };
+      let counts: ScopeCounts = { all: NO_TASKS, notifications: NO_TASKS, paused: NO_TASKS, cancelled: NO_TASKS };
       let areKindsComplete = true;
       let after: bigint | null = 0n;
       while (after !== null) {
@@ -53,17 +53,19 @@ export const COUNT_QUERIES = {
           return page.through;
         });
       }
-      const { all, notifications, paused } = counts;
+      const { all, notifications, paused, cancelled } = counts;
       const totalsOf = (kind: TaskKind) => ({
         total: countKind(all, kind) - countKind(notifications, kind),
         paused: countKind(paused, kind),
+        cancelled: countKind(cancelled, kind),
       });
       const kinds = {
         schedule: totalsOf('schedule'),
         one_time_job: totalsOf('one_time_job'),
         one_time_http: totalsOf('one_time_http'),
       };
-      return { total: all.tasks - notifications.tasks, paused: paused.tasks, kinds, areKindsComplete };
+      const total = all.tasks - notifications.tasks;
+      return { total, paused: paused.tasks, cancelled: cancelled.tasks, kinds, areKindsComplete };
     },
   }),
 
@@ -94,11 +96,14 @@ function prepareTaskTotals(database: Database.Database) {
        @recurring + total(id IN recurring_tasks) AS recurring
        FROM (${source}) AS walk WHERE id > @after AND id <= coalesce(@through, ${2n ** 63n - 1n}) AND ${condition}`,
     );
+  const selectInState = (state: string) => `SELECT id FROM tasks INDEXED BY tasks_by_state WHERE state = ${state}`;
   const selectPageEnd = database
     .prepare<[object], bigint | null>(
       `SELECT min(id) FROM (
          SELECT (${selectTagged('one.value')} AND task_id > @after ORDER BY task_id LIMIT 1 OFFSET @rows) AS id
-         FROM json_each(@tags) AS one UNION ALL SELECT (${selectIds('state')} LIMIT 1 OFFSET @rows))`,
+         FROM json_each(@tags) AS one UNION ALL
+         SELECT (${selectInState('one.value')} AND id > @after ORDER BY id LIMIT 1 OFFSET @rows)
+         FROM json_each('["paused", "cancelled"]') AS one)`,
     )
     .pluck()
     .safeIntegers();
@@ -108,23 +113,21 @@ function prepareTaskTotals(database: Database.Database) {
   const countNamespace = count(selectTagged('@namespace'));
   const countWithin = count(TASKS_WITHIN_SQL, IN_NAMESPACE_SQL);
   const countNotifications = count(selectTagged('@notification'), IN_SCOPE_SQL);
-  const countPaused = count(
-    `SELECT id FROM tasks INDEXED BY tasks_by_state WHERE state = 'paused'`,
-    `${IN_SCOPE_SQL} AND NOT ${hasTag('@notification')}`,
-  );
+  const countInState = count(selectInState('@state'), `${IN_SCOPE_SQL} AND NOT ${hasTag('@notification')}`);
 
   return (scope: TaskScope, after: bigint, before: ScopeCounts) => {
     const { namespace, within } = scope;
     const tags = [NOTIFICATION_TAG, ...(within ?? (namespace === undefined ? [] : [encodeNamespaceAsTag(namespace)]))];
     const rows = Math.ceil(COUNT_PAGE_SIZE / (within?.length || 1));
-    const through = selectPageEnd.get({ after, rows, tags: JSON.stringify(tags), state: 'paused' }) ?? null;
+    const through = selectPageEnd.get({ after, rows, tags: JSON.stringify(tags) }) ?? null;
     const parameters = { ...toScopeParameters(scope), notification: NOTIFICATION_TAG, after, through };
     const countAll = within !== undefined ? countWithin : namespace !== undefined ? countNamespace : null;
     return {
       counts: {
         all: countAll?.get({ ...parameters, ...before.all }) ?? NO_TASKS,
         notifications: countNotifications.get({ ...parameters, ...before.notifications }),
-        paused: countPaused.get({ ...parameters, ...before.paused }),
+        paused: countInState.get({ ...parameters, ...before.paused, state: 'paused' }),
+        cancelled: countInState.get({ ...parameters, ...before.cancelled, state: 'cancelled' }),
       } as ScopeCounts,
       tables: countAll === null && through === null ? countTables.get() : undefined,
       through,

@@ -97,7 +97,7 @@ test('scans of the history let other reads pass, and stop when they are aborted'
   try {
     for (const scope of [{}, { namespace: 'eu' }, { within: ['a', 'b', 'rare'] }]) {
       const { kinds } = await projection.countTasks(scope);
-      assert.deepEqual(kinds.one_time_job, { total: HISTORY + 7, paused: 1 });
+      assert.deepEqual(kinds.one_time_job, { total: HISTORY + 7, paused: 1, cancelled: 1 });
     }
     const controller = new AbortController();
     const counted = projection.countTasks({ within: ['a', 'b'] }, controller.signal);

@@ -106,7 +106,9 @@ test('a cancelled task is not healthy, is restored from its row, and differs fro
   await client.cancel((await create('invoices')).id);
   await client.cancel((await create('reminder', '2027-02-01T00:00:00Z')).id);
   assert.doesNotMatch(await cli('task', 'list', '--state', 'cancelled'), /healthy/);
-  const page = await open('tasks?health=healthy');
+  const page = await open('');
+  await page.getByRole('link', { name: 'Healthy 1 of 1 schedule' }).click();
+  await expectRows(page, ['other']);
   await page.getByRole('link', { name: /^All tasks/ }).click();
   await page.getByRole('button', { name: 'Actions: reminder' }).click();
   assert.equal(await page.getByRole('button', { name: 'Restore' }).count(), 0);

@@ -59,6 +59,7 @@ const HEALTH_COUNTS = {
   failing: countSchema('Tasks that have not succeeded since an attempt failed, or are interrupted repeatedly.'),
   blocked: countSchema('Tasks with a due run that is held back, or a job whose heartbeats have stopped.'),
   paused: countSchema('Paused tasks that are neither overdue nor failing.'),
+  cancelled: countSchema('Cancelled tasks that are still stored.'),
   healthy: countSchema('All other tasks.'),
 };
 
