@@ -14,8 +14,9 @@ export function describeRunStart(run: Execution, nowMs: number): string {
   const { trigger, attempts } = run;
   const startMs = getRunStartMs(run);
   const manual = isTrialRun(run) ? 'Trial of the chain requested' : 'Started manually';
-  const what = trigger === 'schedule' ? 'Due' : trigger === 'manual' ? manual : 'Backfill requested';
-  const start = `${what} at ${formatDateTimeWithZone(startMs)}`;
+  const due = `Due at ${formatDateTimeWithZone(Date.parse(run.scheduled_at))}`;
+  const what = trigger === 'manual' ? manual : `${due}. Backfill requested`;
+  const start = trigger === 'schedule' ? due : `${what} at ${formatDateTimeWithZone(startMs)}`;
   const delay = describeStartDelay(buildRunTimeline(run, nowMs));
   if (delay !== null) return `${start}, ${delay}.`;
   const lateMs = startDelayMs(new Date(startMs).toISOString(), attempts);

@@ -1,11 +1,8 @@
-import { ChartNoAxesGantt, Reply, Send, Workflow } from 'lucide-preact';
+import { ChartNoAxesGantt, Reply, Workflow } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
-import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
-import { isPreRequestError } from '../../tasks/runs/attempt-errors.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import type { ApiClient } from '../api/client.ts';
-import { prettyPrintJson } from '../api/json-text.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import { type Execution, parseRunResponse, parseTaskResponse, type RunWithBody } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
@@ -29,13 +26,12 @@ import type { PageContext } from '../page.ts';
 import { inspectorUrl, runUrl } from '../route.ts';
 import { DiagnosisAlert } from '../tasks/diagnosis-alert.tsx';
 import { AttemptList, NextAttempt, RunBadge, RunRequester, TriggerBadges } from '../tasks/executions.tsx';
-import { getJobPayload, JobHeartbeats, JsonPanel, PriorityAndGroup } from '../tasks/job-panels.tsx';
-import { MailFacts } from '../tasks/mail-facts.tsx';
+import { JobHeartbeats, JsonPanel, PriorityAndGroup } from '../tasks/job-panels.tsx';
 import { DiscardDialog, isDiscardable } from '../tasks/task-actions.tsx';
 import { getParentPage } from '../tasks/task-page.tsx';
 import { describeOpenAttempt, useSender } from './open-attempt.ts';
 import { describeRunStart } from './run-delays.ts';
-import { buildRunTimeline, getRunStartMs } from './run-timeline.ts';
+import { RunRequests } from './run-requests.tsx';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
 import { UpstreamRuns } from './upstream-runs.tsx';
 import { awaitsUpstream } from './upstream-wait.ts';
@@ -99,8 +95,6 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   const isOpen = execution.ended_at === null;
   const isPaused = task.value.state === 'paused';
   const isJob = destinationOf({ callback: execution.sent ?? task.value.callback }).kind === 'worker';
-  // A run that is still to be sent will use the current body of its task.
-  const bodyText = execution.bodyText ?? (isOpen && execution.sent === undefined ? task.value.bodyText : null);
   return (
     <>
       <PageHeader
@@ -116,7 +110,12 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
             <TriggerBadges execution={execution} />
           </>
         }
-        description={<WithResourceLinks text={describeRunStart(execution, nowMs)} />}
+        description={
+          <>
+            <WithResourceLinks text={describeRunStart(execution, nowMs)} />
+            <RunRequester execution={execution} />
+          </>
+        }
       >
         <RunActions client={client} execution={execution} onDone={reload} />
       </PageHeader>
@@ -126,7 +125,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
       <PriorityAndGroup task={task.value} />
       <JobHeartbeats client={client} task={task.value} runs={[execution]} />
       <Panel title="Timeline" icon={ChartNoAxesGantt} note="Waits are summed per reason">
-        <RunWaterfall startMs={getRunStartMs(execution)} spans={buildRunTimeline(execution, nowMs)} isJob={isJob} />
+        <RunWaterfall run={execution} nowMs={nowMs} isJob={isJob} />
       </Panel>
       <div class="task-page-columns">
         <div class="stack">
@@ -140,17 +139,10 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
             )}
             {timing === null ? null : <p class="small">{timing}</p>}
             {state === 'waiting' && isPaused ? <p>The run is waiting because the task is paused.</p> : null}
-            <RunRequester execution={execution} />
             <NextAttempt execution={execution} isPaused={isSchedulingPaused || isPaused} isJob={isJob} />
           </Panel>
         </div>
-        {!isJob ? (
-          <SentRequest run={execution} />
-        ) : bodyText === null && execution.sent == null ? (
-          <p class="quiet">No input is stored for this run.</p>
-        ) : (
-          <JsonPanel title="Payload" text={getJobPayload(task.value, bodyText)} />
-        )}
+        <RunRequests run={execution} task={task.value} isJob={isJob} />
       </div>
       <Panel title="Statechart" icon={Workflow} note="The path that this run took">
         <RunStatechart run={execution} completion={task.value.completion} />
@@ -224,74 +216,6 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
         <DiscardDialog onConfirm={() => void act('discard')} onClose={() => setDiscarding(false)} />
       ) : null}
     </div>
-  );
-}
-
-/** Shows the request as it was sent. The task may have changed since. */
-function SentRequest({ run }: { readonly run: RunWithBody }) {
-  const { sent, bodyText, attempts, ended_at, task_id } = run;
-  if (sent != null && isMailUrl(sent.url))
-    return (
-      <Panel title="Email" icon={Send} isPadded>
-        <dl class="facts">
-          <MailFacts url={sent.url} bodyText={bodyText} />
-        </dl>
-      </Panel>
-    );
-  const isAttempted = attempts.length > 0;
-  const isPending = ended_at === null && (!isAttempted || run.queued != null);
-  const isSent = attempts.some(({ error }) => !isPreRequestError(error) && error !== 'upstream_missing');
-  const headers = Object.entries(sent?.headers ?? {});
-  return (
-    <Panel title={isPending ? 'Pending request' : isSent ? 'Sent request' : 'Request'} icon={Send} isPadded>
-      {isAttempted ? null : (
-        <p>{ended_at === null ? 'No request has been sent yet.' : 'The run ended before a request was sent.'}</p>
-      )}
-      {sent === null && isAttempted ? (
-        <p class="quiet">
-          The task has changed since this run, and the original request was not retained.{' '}
-          <a href={`#/tasks/${task_id}`}>Show the current task</a>
-        </p>
-      ) : null}
-      <dl class="facts">
-        {sent == null ? null : (
-          <>
-            <dt>Request</dt>
-            <dd class="mono small">
-              {sent.method} {sent.url} <CopyButton text={sent.url} subject="the URL" />
-            </dd>
-          </>
-        )}
-        {headers.length === 0 ? null : (
-          <>
-            <dt>Headers</dt>
-            <dd class="mono small">
-              {headers.map(([name, value]) => (
-                <div key={name}>
-                  {name}: {value}
-                </div>
-              ))}
-            </dd>
-          </>
-        )}
-        {bodyText === null && sent == null ? null : (
-          <>
-            <dt>Body</dt>
-            <dd>{bodyText === null ? 'none' : <pre class="code small">{prettyPrintJson(bodyText)}</pre>}</dd>
-          </>
-        )}
-        <dt>webhook-id</dt>
-        <dd class="mono small">
-          {run.id} <CopyButton text={run.id} subject="the webhook-id" />
-        </dd>
-        {sent == null ? null : (
-          <>
-            <dt>Task</dt>
-            <dd>version {sent.task_version}</dd>
-          </>
-        )}
-      </dl>
-    </Panel>
   );
 }
 

@@ -9,7 +9,10 @@ import { buildRunTimeline } from './run-timeline.ts';
 export interface WaitSummary {
   readonly durationMs: number;
   /** The current reason of a queued run, or else the reason of the longest wait. Null if none was recorded. */
-  readonly cause: { readonly reason: WaitReason | 'upstream' | null; readonly name: string | null } | null;
+  readonly cause: {
+    readonly reason: WaitReason | 'upstream' | 'manual_retry' | null;
+    readonly name: string | null;
+  } | null;
   /** Whether `cause` explains only a part of `durationMs`. */
   readonly isPartlyExplained: boolean;
 }
@@ -34,7 +37,7 @@ export const summarizeQueuedWait = (
 export function summarizeWait(execution: Execution, nowMs: number): WaitSummary | null {
   const { queued, waits } = execution;
   const gaps = buildRunTimeline(execution, nowMs).filter(({ kind }) =>
-    ['wait', 'unexplained', 'upstream'].includes(kind),
+    ['wait', 'unexplained', 'upstream', 'manual_retry'].includes(kind),
   );
   const gapsMs = gaps.reduce((sum, { fromMs, toMs, isOpen }) => sum + Math.max(0, (isOpen ? nowMs : toMs) - fromMs), 0);
   // The recorded waits also cover attempts that are no longer retained.
@@ -44,9 +47,10 @@ export function summarizeWait(execution: Execution, nowMs: number): WaitSummary 
   );
   if (queued !== null) return toSummary(durationMs, queued, nowMs - Date.parse(queued.since));
   const [longest] = waits.toSorted((a, b) => b.duration_ms - a.duration_ms);
-  const upstreamMs = gaps.reduce((sum, { kind, fromMs, toMs }) => sum + (kind === 'upstream' ? toMs - fromMs : 0), 0);
-  if (upstreamMs > (longest?.duration_ms ?? 0))
-    return toSummary(durationMs, { reason: 'upstream', name: null }, upstreamMs);
+  for (const reason of ['manual_retry', 'upstream'] as const) {
+    const sumMs = gaps.reduce((sum, { kind, fromMs, toMs }) => sum + (kind === reason ? toMs - fromMs : 0), 0);
+    if (sumMs > (longest?.duration_ms ?? 0)) return toSummary(durationMs, { reason, name: null }, sumMs);
+  }
   if (longest !== undefined) return toSummary(durationMs, longest, longest.duration_ms);
   const backoff = gaps.find((span) => span.kind === 'wait');
   if (backoff !== undefined) return toSummary(durationMs, backoff, nowMs - backoff.fromMs);

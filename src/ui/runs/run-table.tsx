@@ -152,6 +152,8 @@ function WaitCell({ row, nowMs }: { readonly row: Run; readonly nowMs: number })
           '(reason not recorded)'
         ) : cause.reason === 'upstream' ? (
           'for upstream tasks'
+        ) : cause.reason === 'manual_retry' ? (
+          'for a manual retry'
         ) : isSnooze ? (
           'snoozed'
         ) : (

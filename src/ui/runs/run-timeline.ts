@@ -15,13 +15,28 @@ export type TimelineSpan = {
   readonly isOpen?: true;
 } & (
   | { readonly kind: 'wait'; readonly reason: Wait['reason'] | null; readonly name: string | null }
-  | { readonly kind: 'unexplained' | 'not_retained' | 'upstream' }
+  | { readonly kind: 'unexplained' | 'not_retained' | 'upstream' | 'manual_retry' }
   | { readonly kind: 'attempt'; readonly attempt: Attempt }
 );
 
-/** When the run became due. A manual or backfill run is due when it is requested. */
+/** When the run could first start. A manual or backfill run starts when it is requested. */
 export const getRunStartMs = ({ trigger, scheduled_at, created_at }: Execution): number =>
   Date.parse(trigger === 'schedule' ? scheduled_at : created_at);
+
+/** The errors of the attempts that only record why xcron has ended a run (unsent-runs.ts). */
+const UNSENT_ERRORS: readonly unknown[] = [
+  'target_down',
+  'given_up',
+  'replacement_lost',
+  'upstream_missing',
+  'restored',
+];
+
+/** Whether the attempt has tried to send its request, or will. */
+export const hasMadeRequest = (attempt: Attempt): boolean =>
+  attempt.result === 'withheld'
+    ? describeDeferral(attempt) !== null
+    : attempt.started_at !== null || !UNSENT_ERRORS.includes(attempt.error);
 
 const sumDurations = (waits: readonly Wait[]): number => waits.reduce((sum, wait) => sum + wait.duration_ms, 0);
 
@@ -29,12 +44,13 @@ const sumDurations = (waits: readonly Wait[]): number => waits.reduce((sum, wait
 export function buildRunTimeline(run: Execution, nowMs: number): readonly TimelineSpan[] {
   const spans: TimelineSpan[] = [];
   let atMs = getRunStartMs(run);
-  const skipTo = (toMs: number, kind: 'unexplained' | 'not_retained' = 'unexplained'): void => {
+  const skipTo = (toMs: number, kind: 'unexplained' | 'not_retained' | 'manual_retry' = 'unexplained'): void => {
     if (kind === 'not_retained' || toMs - atMs >= UNEXPLAINED_MIN_MS)
       spans.push({ kind, fromMs: atMs, toMs: Math.max(atMs, toMs) });
     atMs = Math.max(atMs, toMs);
   };
   const { attempts, queued, next_attempt_at: nextAttemptAt, ended_at: endedAt } = run;
+  const retriedAtMs = run.manual_retry === undefined ? Number.NEGATIVE_INFINITY : Date.parse(run.manual_retry.at);
   // An attempt precedes the release only if the run failed while it waited, and was retried.
   const awaitUpstream = (untilMs: number, isOpen = false): void => {
     const toMs = run.released_at == null ? untilMs : Math.min(untilMs, Date.parse(run.released_at));
@@ -49,6 +65,10 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
     awaitUpstream(Math.min(Date.parse(claimed_at), sentMs - sumDurations(waits)));
     const [backoffs, others] = [true, false].map((is) => waits.filter(({ reason }) => (reason === 'backoff') === is));
     if (number > (attempts[index - 1]?.number ?? 0) + 1) skipTo(sentMs - sumDurations(waits), 'not_retained');
+    // Only the last manual retry is recorded, but an automatic retry would have a backoff.
+    const wasRetried =
+      attempts[index - 1]?.result === 'failed' ? backoffs?.length === 0 : index > 0 && retriedAtMs <= sentMs;
+    if (wasRetried) skipTo(Math.min(retriedAtMs, sentMs - sumDurations(waits)), 'manual_retry');
     const add = ({ reason, name, duration_ms }: Wait): void => {
       spans.push({ kind: 'wait', reason, name, fromMs: atMs, toMs: atMs + duration_ms });
       atMs += duration_ms;
@@ -62,6 +82,7 @@ export function buildRunTimeline(run: Execution, nowMs: number): readonly Timeli
     atMs = toMs;
   }
   awaitUpstream(endedAt === null ? nowMs : Date.parse(endedAt), awaitsUpstream(run));
+  if (attempts.length > 0) skipTo(retriedAtMs, 'manual_retry');
   if (endedAt !== null) skipTo(Date.parse(endedAt));
   const isDelayed = attempts.at(-1)?.result === 'failed' || describeDeferral(attempts.at(-1) ?? {}) !== null;
   const isBackoff = run.state === 'waiting' && isDelayed && nextAttemptAt !== null;

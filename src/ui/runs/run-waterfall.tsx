@@ -1,24 +1,27 @@
 import { formatDuration } from '../../lib/text/format-duration.ts';
 import { describeWaitCause } from '../../tasks/runs/waits.ts';
+import type { Execution } from '../api/responses.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { limitUrl, targetUrl } from '../route.ts';
 import { describeAttempt } from './run-labels.ts';
-import type { TimelineSpan } from './run-timeline.ts';
+import { buildRunTimeline, getRunStartMs, type TimelineSpan } from './run-timeline.ts';
 
 interface RunWaterfallProps {
-  readonly startMs: number;
-  readonly spans: readonly TimelineSpan[];
+  readonly run: Execution;
+  readonly nowMs: number;
   readonly isJob: boolean;
 }
 
 /** Draws the spans of a run on one time axis. The text of each row carries the same facts as its bar. */
-export function RunWaterfall({ startMs, spans, isJob }: RunWaterfallProps) {
+export function RunWaterfall({ run, nowMs, isJob }: RunWaterfallProps) {
+  const startMs = getRunStartMs(run);
+  const spans = buildRunTimeline(run, nowMs);
   const totalMs = Math.max(1, ...spans.map(({ toMs }) => toMs - startMs));
   const percent = (ms: number): string => `${(100 * ms) / totalMs}%`;
   return (
     <ol class="waterfall" aria-label="Waterfall">
       <li>
-        <span class="strong">Due</span>
+        <span class="strong">{run.trigger === 'schedule' ? 'Due' : 'Requested'}</span>
         <span class="waterfall-axis quiet small number">
           <span>{formatTime(startMs)}</span>
           <span>{formatTime(startMs + totalMs)}</span>
@@ -70,6 +73,8 @@ function SpanLabel({ span, previous, isJob }: SpanLabelProps) {
       );
     case 'upstream':
       return <span class="strong">Waiting for upstream tasks</span>;
+    case 'manual_retry':
+      return <span class="strong">Waiting for a manual retry</span>;
     case 'unexplained':
       return <span class="quiet">No reason was recorded</span>;
     case 'not_retained':

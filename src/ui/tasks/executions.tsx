@@ -52,14 +52,15 @@ export function NextAttempt({ execution, isPaused, isJob }: NextAttemptProps) {
   );
 }
 
-/** Shows who requested a manual run, a backfill or a chain. */
+/** Shows who requested a manual run, a backfill or a chain. Who has retried it is not stored. */
 export function RunRequester({ execution: { requested_by } }: { readonly execution: Execution }) {
   const actor = requested_by == null ? null : describeRecordActor({ by: requested_by });
   if (actor === null) return null;
   return (
-    <p class="small">
-      Requested by <bdi>{actor}</bdi>
-    </p>
+    <span>
+      {' '}
+      Requested by <bdi>{actor}</bdi>.
+    </span>
   );
 }
 

@@ -21,11 +21,11 @@ export const getJobPayload = (task: Task, bodyText: string | null): string | nul
   bodyText === null || destinationOf(task).job === null ? bodyText : extractRawJson(bodyText, ['data']);
 
 /** Takes JSON text instead of a value, because parsing would round large numbers. */
-export function JsonPanel({ title, text }: { readonly title: 'Payload' | 'Result'; readonly text: string | null }) {
+export function JsonPanel({ title, text }: { readonly title: string; readonly text: string | null }) {
   const output = title === 'Result' && text !== null ? formatCommandResult(tryParseJson(text)) : null;
   const copy = text === null ? undefined : <CopyButton text={output ?? text} subject={`the ${title.toLowerCase()}`} />;
   return (
-    <Panel title={title} icon={title === 'Payload' ? LogIn : LogOut} actions={copy} isPadded>
+    <Panel title={title} icon={title === 'Result' ? LogOut : LogIn} actions={copy} isPadded>
       {text === null ? <p class="quiet">None</p> : <pre class="code">{output ?? prettyPrintJson(text)}</pre>}
     </Panel>
   );
