@@ -20,7 +20,6 @@ async function start(t: TestContext) {
     pageErrors,
     dumpUrl: dump.callback.url,
     button: (name: string) => page.getByRole('button', { name, exact: true }),
-    health: page.getByRole('region', { name: 'Health' }),
   };
 }
 
@@ -82,7 +81,8 @@ test('the editor saves a literal variable only on request, also in a copy', asyn
 });
 
 test('the editor sets and clears the alert threshold, and the task’s page counts towards it', async (t) => {
-  const { page, pageErrors, pageOf, client, clock, statuses, button, health } = await start(t);
+  const { page, pageErrors, pageOf, client, clock, statuses, button, dumpUrl } = await start(t);
+  await client.update('key:dump', { on_failure: { url: `${dumpUrl}-alert` } });
   const save = async (threshold: string): Promise<void> => {
     await page.goto(`${pageOf('dump')}/edit`);
     await page
@@ -97,12 +97,12 @@ test('the editor sets and clears the alert threshold, and the task’s page coun
   await page.getByRole('region', { name: 'Task details' }).waitFor();
   statuses.set('dump', 400);
   await clock.advance('121m');
-  await health.getByText('1 of 3').waitFor();
+  await page.getByText('1 of 3').waitFor();
   await clock.advance('24h');
-  await health.getByText('2 of 3').waitFor();
+  await page.getByText('2 of 3').waitFor();
   await clock.advance('24h');
   await page.getByText('3 (3 so far)').waitFor();
-  assert.doesNotMatch(await health.innerText(), /of 3/);
+  assert.equal(await page.getByText(/\d of 3/).count(), 0);
   await save('');
   await page.getByRole('region', { name: 'Task details' }).waitFor();
   assert.equal((await client.get('key:dump'))?.alert_after, null);

@@ -33,17 +33,23 @@ export function AlertRecipient({ alert }: { readonly alert: Task['on_failure'] }
   );
 }
 
-/** Warns if a task's failures reach nobody. A notification never has an alert of its own, so it gets no warning. */
-export function MissingAlertWarning({ task }: { readonly task: Task }) {
+/** Says when a failing task will alert, or that it never will. A notification has no alert. */
+export function AlertStatus({ task }: { readonly task: Task }) {
   const hasDefault = useUser()?.has_default_alert;
   const canEdit = useHasRole('editor') && task.finished_at === null;
-  const isTurnedOff = task.on_failure?.url === null;
-  const isMissing = isTurnedOff || (task.on_failure == null && hasDefault === false);
-  if (!isMissing || task.tags.includes(NOTIFICATION_TAG)) return null;
+  if (task.tags.includes(NOTIFICATION_TAG)) return null;
+  const { on_failure: alert, alert_after: threshold, failed_runs: count, state } = task;
+  if (alert?.url === null || (alert == null && hasDefault === false))
+    return (
+      <Alert kind="warn" title="Nobody is alerted when this task fails">
+        {alert == null ? 'It has no alert, and the node has no --on-failure-url.' : 'Its alerts are turned off.'}{' '}
+        {canEdit ? <a href={`#/tasks/${task.id}/edit${ALERTS_SECTION}`}>Set up an alert</a> : null}
+      </Alert>
+    );
+  if (threshold == null || !count || count >= threshold || state !== 'scheduled') return null;
   return (
-    <Alert kind="warn" title="Nobody is alerted when this task fails">
-      {isTurnedOff ? 'Its alerts are turned off.' : 'It has no alert, and the node has no --on-failure-url.'}{' '}
-      {canEdit ? <a href={`#/tasks/${task.id}/edit${ALERTS_SECTION}`}>Set up an alert</a> : null}
+    <Alert kind="quiet" title={`Failures in a row: ${count} of ${threshold}`}>
+      The task alerts at {threshold}, unless a scheduled run succeeds first.
     </Alert>
   );
 }

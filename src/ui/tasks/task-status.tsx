@@ -58,7 +58,6 @@ export function TaskStatus({ task, runs }: TaskStatusProps) {
               {UNKNOWN_OUTCOME_ADVICE} <a href={failuresUrl({ task: task.id })}>Resolve the run</a>
             </p>
           )}
-          <AlertProgress task={task} />
           {oldest === undefined ? null : (
             <p>
               {queued.length === 1 ? 'A run' : `The oldest of ${pluralize(queued.length, 'run', 'runs')}`} has been
@@ -79,18 +78,6 @@ function NeverSentAlert({ task: { id, state, run_count } }: Pick<TaskStatusProps
     <Alert kind="warn" title="The task has ended, and was never sent">
       <a href={runsUrl({ task: id }, 'missed')}>Show its missed runs</a>
     </Alert>
-  );
-}
-
-/** Explains why a failing task may not have alerted yet. */
-function AlertProgress({ task }: Pick<TaskStatusProps, 'task'>) {
-  const { alert_after: threshold, failed_runs: count, state } = task;
-  if (threshold == null || !count || count >= threshold || state !== 'scheduled') return null;
-  return (
-    <p>
-      Failures in a row: <strong>{`${count} of ${threshold}`}</strong>. The task alerts at {threshold}, unless a
-      scheduled run succeeds first.
-    </p>
   );
 }
 
