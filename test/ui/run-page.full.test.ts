@@ -43,16 +43,18 @@ test('each attempt is shown with the request that it sent', async (t) => {
   await clock.advance('1s');
   const { page, pageErrors } = await openPage(t, browser, `${url()}/#/tasks/${id}/runs/1`);
 
+  // A change that keeps the callback makes no new request.
   await client().update(id, { name: 'Renamed' });
   await retry(page);
   await clock.advance('1s');
   await panel(page, 'Attempts').getByText('Attempt 2 returned 500').waitFor();
+  assert.match(await textOf(page, 'Sent request'), /\/old/);
 
   await client().update(id, { callback: { url: `${target.url}/new`, body: { n: 'two' } } });
   await retry(page);
   await clock.advance('1s');
   await panel(page, 'Attempts').getByText('Attempt 3 succeeded').waitFor();
-  assert.doesNotMatch(await textOf(page, 'Sent request of attempts 1, 2'), /\/new|"two"/);
+  assert.match(await textOf(page, 'Sent request of attempts 1, 2'), /\/old.*"one"/s);
   assert.match(await textOf(page, 'Sent request of attempt 3'), /\/new.*"two"/s);
   assert.deepEqual(
     target.received.map(({ path, body }) => `${path} ${body}`),
@@ -74,7 +76,7 @@ test('a run that expires after a change shows only the request that was sent', a
   await node.client().resume(task.id);
   await node.clock.advance('1s');
   const { page } = await openPage(t, browser, `${node.url()}/#/tasks/${task.id}/runs/1`);
-  await panel(page, 'Sent request of attempt 1').waitFor();
+  assert.match(await textOf(page, 'Sent request of attempt 1'), /\/old/);
   assert.equal(await page.getByText('/new').count(), 0);
   assert.deepEqual(
     node.target.received.map(({ path }) => path),
