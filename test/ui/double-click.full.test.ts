@@ -34,7 +34,7 @@ async function holdRequests(page: Page, path: string): Promise<() => void> {
 /** Opens the dialog that backfills three tasks, each of which has missed two runs. */
 async function openBackfill(t: TestContext) {
   const node = await startRestartableNode(t, '2027-01-01T00:30:00Z');
-  for (const key of ['a', 'b', 'c']) await node.put(key, { schedule: '0 * * * *', start_within: '1m' });
+  for (const key of ['a', 'b', 'c']) await node.put(key, { schedule: '0 * * * *', misfire: 'skip' });
   await node.stopUntil('2027-01-01T02:30:00Z');
   await node.clock.advance('1s');
   const { page } = await openPage(t, browser, `${node.url()}/#/missed`);
