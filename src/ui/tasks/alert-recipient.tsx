@@ -33,7 +33,7 @@ export function AlertRecipient({ alert }: { readonly alert: Task['on_failure'] }
   );
 }
 
-/** Says when a failing task will alert, or that it never will. A notification has no alert. */
+/** Says whether a failing task has alerted, when it will, or that it never will. A notification has no alert. */
 export function AlertStatus({ task }: { readonly task: Task }) {
   const hasDefault = useUser()?.has_default_alert;
   const canEdit = useHasRole('editor') && task.finished_at === null;
@@ -44,6 +44,12 @@ export function AlertStatus({ task }: { readonly task: Task }) {
       <Alert kind="warn" title="Nobody is alerted when this task fails">
         {alert == null ? 'It has no alert, and the node has no --on-failure-url.' : 'Its alerts are turned off.'}{' '}
         {canEdit ? <a href={`#/tasks/${task.id}/edit${ALERTS_SECTION}`}>Set up an alert</a> : null}
+      </Alert>
+    );
+  if (task.health_cause?.alerted)
+    return (
+      <Alert kind="quiet" title="The alert was sent">
+        No run has succeeded since.
       </Alert>
     );
   if (threshold == null || !count || count >= threshold || state !== 'scheduled') return null;

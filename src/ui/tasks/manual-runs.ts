@@ -1,3 +1,4 @@
+import { findReferences, unquoteNumbers } from '../../tasks/variables/references.ts';
 import type { BackfillResponse, Task } from '../api/responses.ts';
 import { parseDateTimeInput } from '../components/relative-time.ts';
 
@@ -5,6 +6,15 @@ import { parseDateTimeInput } from '../components/relative-time.ts';
 export function buildRunRequest(json: string | null, job: string | null): string {
   if (json === null) return '{}';
   return `{"body":${job === null ? json : `{"job":${JSON.stringify(job)},"data":${json}}`}}`;
+}
+
+/** Replaces the variables in the JSON of a body, because the node sends the body of a manual run literally. */
+export const fillVariables = (json: string, values: Readonly<Record<string, string>>): string =>
+  Object.entries(values).reduce((text, [name, value]) => text.replaceAll(name, value), unquoteNumbers(json));
+
+export function validateLiteralBody(body: string): string | undefined {
+  const found = findReferences(unquoteNumbers(body)).find(({ variable }) => variable !== null);
+  return found && `${found.text} would be sent literally: enter its value`;
 }
 
 /** Builds a backfill request, or returns null if the inputs are not a valid range. */
