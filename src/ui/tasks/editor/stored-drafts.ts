@@ -1,11 +1,10 @@
 /** Keeps drafts across a reload. The browser writes its storage to disk, so a possible credential is left out (I11). */
 
 import { tryParseJson } from '../../../lib/text/try-parse-json.ts';
-import { maskUrlCredentials, maskValue } from '../../../tasks/notifications/masked-definition.ts';
+import { maskUrl } from '../../../tasks/retries/outage.ts';
 import { loadPreference, savePreference } from '../../components/preferences.ts';
 import { DRAFTS_MAX, DRAFTS_STORAGE_KEY, loadDraft, saveDraft, type TaskDraft } from './draft.ts';
 import type { FormField } from './form-problems.ts';
-import { parseHeaderLines, validateHeaderLines } from './header-lines.ts';
 import type { TaskForm } from './task-form.ts';
 
 /** Has only the fields that the user has changed. */
@@ -14,16 +13,10 @@ interface StoredDraft extends Omit<TaskDraft, 'form' | 'before'> {
   readonly before: Partial<TaskForm>;
 }
 
-const isMasked = (name: string, value: string): boolean => maskValue(name, value) !== value;
-
-/** Stricter than the masks for viewers, which spare a callback's path and its body, and unfinished input. */
+/** A password has no recognizable form, so only a URL that is its own route is stored. Logs and metrics show that too. */
 function mayHoldCredential(field: string, text: string): boolean {
-  if (field === 'headers' || field === 'alertHeaders')
-    return validateHeaderLines(text) !== null || parseHeaderLines(text).some(([name, value]) => isMasked(name, value));
-  if (field === 'body') return isMasked(text, text);
-  if (field !== 'url' && field !== 'alertTo' && field !== 'on_success') return false;
-  if (!/^(?:https?|xcron):\/\//i.test(text)) return /[/?]/.test(text);
-  return maskUrlCredentials(text, field !== 'url') !== text || isMasked('', text);
+  if (field === 'url') return text !== '' && maskUrl(text) !== URL.parse(text)?.href;
+  return text !== '' && ['headers', 'body', 'alertTo', 'alertHeaders', 'on_success'].includes(field);
 }
 
 function toStoredDraft({ form, before, version, sent, omitted = [] }: TaskDraft): StoredDraft {

@@ -54,12 +54,13 @@ describe('the input of the task editor', () => {
   });
 
   test('a draft survives a reload, without its credentials', async (t) => {
-    const { page, field, targetUrl, readStorage, saveAndRun } = await openEditor(t);
+    const { page, field, targetUrl, calls, readStorage, saveAndRun } = await openEditor(t);
     await field('Name').fill('report');
     for (const [label, secret, harmless] of [
       ['URL', `${targetUrl}?token=${PASSWORD}`, targetUrl],
       ['URL', `${targetUrl}/${PASSWORD}0123456789`, targetUrl],
-      ['Body', `{"password": "${PASSWORD}"}`, 'a=1'],
+      ['URL', `http://me:${PASSWORD}@`, targetUrl],
+      ['Body', `note=${PASSWORD}`, 'a=1'],
       ['Send alerts to', `${targetUrl}/${PASSWORD}`, ''],
       ['Headers', PASSWORD, 'x-team: billing'],
     ] as const) {
@@ -75,20 +76,21 @@ describe('the input of the task editor', () => {
     assert.doesNotMatch(await readStorage(), new RegExp(PASSWORD));
 
     await page.reload();
-    await page.getByText('so enter this again: Headers.').waitFor();
+    await page.getByText('so enter this again: Headers, Body.').waitFor();
     await assertAccessible(page, 'a restored draft');
     assert.equal(await field('Name').inputValue(), 'report');
+    await field('Body').fill('a=1');
     await field('Headers').fill(`authorization: ${PASSWORD}`);
     const { body, headers } = await saveAndRun();
     assert.deepEqual([body, headers.authorization], ['a=1', PASSWORD]);
     assert.doesNotMatch(await readStorage(), /report/);
 
     await page.goto(`${page.url()}/edit`);
-    await field('Body').fill('a=2');
+    await field('URL').fill(new URL('/other', targetUrl).href);
     assert.doesNotMatch(await readStorage(), new RegExp(PASSWORD));
     await page.reload();
     const edited = await saveAndRun();
-    assert.deepEqual([edited.body, edited.headers.authorization], ['a=2', PASSWORD]);
+    assert.deepEqual([calls.at(-1), edited.body, edited.headers.authorization], ['other', 'a=1', PASSWORD]);
   });
 
   test('all wrong fields are marked at once, and an error stays until its own field changes', async (t) => {
