@@ -68,8 +68,8 @@ test('the report accounts for every occurrence, and names the exceptions', async
 
   const table = await cli('report');
   assert.equal(table.code, 5);
-  assert.match(table.out, /^export +7 +3 +1 +1 +2 +0 +manual 1, no_sender 2$/m);
-  assert.match(table.out, /^export +failed +1 +2027-03-02T09:00:00.000Z$/m);
+  assert.match(table.out, /^key:export +7 +3 +1 +1 +2 +0 +manual 1, no_sender 2$/m);
+  assert.match(table.out, /^key:export +failed +1 +2027-03-02T09:00:00.000Z$/m);
   // The failure notification is a third task, which the report omits.
   assert.match(table.out, /^2 tasks: 14 due · 8 succeeded · 1 failed · 1 skipped · 4 missed · 0 pending$/m);
   assert.match(table.out, /Only retained tasks and jobs are covered/);
@@ -222,11 +222,14 @@ test('text stays text in the CSV', async (t) => {
 
 test('xcron task missed lists and filters missed due times', async (t) => {
   const { cli } = await startEventfulWeek(t);
-  const listKeys = async (...args: readonly string[]) => (await cli('task', 'missed', ...args)).out.match(/[a-z]+$/gm);
-  assert.match((await cli('task', 'missed')).out, /^2027-03-04T09:00:00.000Z +2027-03-05T\S+ +- +no_sender +export$/m);
-  assert.deepEqual(await listKeys('--all'), ['other', 'export']);
-  assert.deepEqual(await listKeys('--key', 'other'), ['other']);
-  assert.deepEqual(await listKeys('--tag', 'billing', '--reason', 'no_sender', '--since', '3d'), ['export']);
+  const listKeys = async (...args: readonly string[]) => (await cli('task', 'missed', ...args)).out.match(/key:\w+/g);
+  assert.match(
+    (await cli('task', 'missed')).out,
+    /^2027-03-04T09:00:00.000Z +2027-03-05T\S+ +- +no_sender +key:export$/m,
+  );
+  assert.deepEqual(await listKeys('--all'), ['key:other', 'key:export']);
+  assert.deepEqual(await listKeys('--key', 'other'), ['key:other']);
+  assert.deepEqual(await listKeys('--tag', 'billing', '--reason', 'no_sender', '--since', '3d'), ['key:export']);
   assert.equal(await listKeys('--reason', 'overlap'), null);
   assert.match((await cli('task', 'missed', '--reason', 'downtime')).err, /the known reasons are no_sender, /);
   assert.match((await cli('task', 'missed', '--key', 'key:export')).err, /without the prefix "key:"/);

@@ -74,7 +74,7 @@ test('an edit names the pending run that it drops, in the API and in the CLI', a
   }
   assert.equal((await client().update({ key: 'kept' }, { except: ['2027-12-24'] })).dropped_runs, undefined);
   const message = (key: string) =>
-    `xcron: the change dropped the run of ${key} for 2027-03-13T09:00:00.000Z (due at 2027-03-15T09:00:00.000Z)`;
+    `xcron: the change dropped the run of key:${key} for 2027-03-13T09:00:00.000Z (due at 2027-03-15T09:00:00.000Z)`;
   const updated = await runCliInProcess(['task', 'update', 'key:cli', '--schedule', schedule, '--server', url()]);
   assert.equal(updated.err, message('cli'));
   const file = join(createTemporaryDirectory(t), 'tasks.json');
@@ -105,7 +105,7 @@ test("a calendar upload names the dropped runs of the caller's tasks, up to a li
   const file = join(createTemporaryDirectory(t), 'off.txt');
   writeFileSync(file, '2027-03-15');
   const lines = (await runCliInProcess(['calendar', 'set', 'off', file, '--server', url()])).err.split('\n');
-  assert.equal(lines[0], 'xcron: the change dropped the run of pay-0 for 2027-03-15T09:00:00.000Z');
+  assert.equal(lines[0], 'xcron: the change dropped the run of key:pay-0 for 2027-03-15T09:00:00.000Z');
   assert.deepEqual(lines.slice(100), ['xcron: the change dropped 105 more runs']);
   assert.equal((await client().setCalendar('off', ['2027-03-15'])).dropped_runs, undefined);
 });

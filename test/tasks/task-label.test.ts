@@ -17,9 +17,10 @@ test('a one-time job is labelled by its type', () => {
     assert.equal(formatTaskLabel({ ...DIGEST, schedule }), 'shop:digest');
 });
 
-test('the command line adds the ID to a label that is not the key', () => {
-  assert.equal(formatTaskReference({ ...DIGEST, recurring: true, namespace: 'eu' }, null), 'eu/shop:digest:acme');
-  assert.equal(formatTaskReference({ ...DIGEST, namespace: 'eu' }, 'eu'), '7 shop:digest');
+test('a reference begins with the argument that selects the task in a command', () => {
+  assert.equal(formatTaskReference({ ...DIGEST, recurring: true, namespace: 'eu' }, null), 'eu/key:shop:digest:acme');
+  assert.equal(formatTaskReference({ id: '7', key: 'sync', name: 'Nightly' }, null), 'key:sync Nightly');
+  assert.equal(formatTaskReference({ id: '7', name: 'Nightly', namespace: 'eu' }, 'eu'), '7 Nightly');
   assert.equal(formatTaskReference({ id: '7', route: 'https://shop.example/a' }, null), '7 https://shop.example/a');
   assert.equal(formatTaskReference({ id: '7' }, null), '7');
 });

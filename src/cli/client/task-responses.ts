@@ -17,11 +17,13 @@ export const qualifyName = (
   selectedNamespace: string | null,
 ): string => (namespace && selectedNamespace === null ? `${namespace}/${name}` : name);
 
-/** Names a task where no column has its ID. The ID is added unless the label is the key, because names can repeat. */
+/** Names a task where no column has its ID: by the argument that selects it in a command, and then by its label. */
 export function formatTaskReference(task: LabelledTask | undefined, selectedNamespace: string | null): string {
+  const { id = '', namespace, key } = task ?? {};
+  const argument = key ? `key:${key}` : id;
   const label = formatTaskLabel({ ...task, namespace: null });
-  const reference = label === task?.key || label === task?.id ? label : `${task?.id} ${label}`;
-  return escapeControlCharacters(qualifyName(reference, task?.namespace, selectedNamespace));
+  const reference = label === key || label === id ? argument : `${argument} ${label}`;
+  return escapeControlCharacters(qualifyName(reference, namespace, selectedNamespace));
 }
 
 /** Formats the progress of an open attempt, or the HTTP status with an excerpt, or the error if there was no response. */

@@ -101,7 +101,7 @@ test('a dry run lists the run that the real apply drops', async (t) => {
   await apply([DUMP]);
   const tasks = [{ ...DUMP, except: ['2027-01-05'] }];
   const { err } = await apply(tasks, '--dry-run');
-  assert.match(err, /^xcron: the change would drop the run of dump for 2027-01-05T02:00/m);
+  assert.match(err, /^xcron: the change would drop the run of key:dump for 2027-01-05T02:00/m);
   assert.equal((await apply(tasks)).err, err.replace('would drop', 'dropped'));
 });
 
