@@ -35,8 +35,14 @@ export const matchesExecution = (execution: Execution, filter: ExecutionFilter, 
   (filter.taskId === undefined || execution.taskId === filter.taskId) &&
   (filter.states === undefined || filter.states.includes(execution.state)) &&
   isInDueRange(execution.scheduledAtMs, filter) &&
-  matchesFailureReason(filter, execution.attempts.findLast(isFailedAttempt)) &&
+  matchesLastFailure(execution, filter) &&
   isVisibleToClients(execution, nowMs);
+
+function matchesLastFailure({ attempts }: Execution, filter: ReasonFilter): boolean {
+  if ((filter.reason ?? filter.error_type) === undefined) return true;
+  const attempt = attempts.findLast(isFailedAttempt);
+  return attempt !== undefined && matchesFailureReason(filter, attempt);
+}
 
 /** Applies the fields of the filter that depend on the task of an execution. */
 export function matchesExecutionTask(task: Pick<TaskSummary, 'definition'>, filter: ExecutionFilter): boolean {

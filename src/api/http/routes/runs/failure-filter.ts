@@ -3,6 +3,7 @@ import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import type { SchedulerNode } from '../../../../node/api.ts';
 import type { DeadLetter, RunFailure } from '../../../../store/state/queries/failures.ts';
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
+import { MAIL_SCHEME, MAIL_TARGET } from '../../../../tasks/callbacks/mail-url.ts';
 import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
 import { DELIVERY_GUARANTEES } from '../../../../tasks/fields/choices.ts';
 import { matchesNameFilter, type NameFilter } from '../../../../tasks/jobs/name-filter.ts';
@@ -85,13 +86,13 @@ function callsTarget(definition: DefinitionSummary, target: string): boolean {
 
 /** Normalizes `target` as the list of runs does. Its query stays, because a retry without it would select more runs. */
 export function parseFailureFilter(filter: FailureFilter): Result<FailureFilter, ApiError> {
-  const target = parseTargetParameter(filter.target);
-  if (!target.ok) return target;
-  return ok(
-    target.value === undefined
-      ? filter
-      : { ...filter, target: `${target.value}${URL.parse(filter.target ?? '')?.search}` },
-  );
+  const { target } = filter;
+  if (target === undefined) return ok(filter);
+  // All mail has one target, so a discard for one address would delete the dead letters of the others.
+  if (target.startsWith(MAIL_SCHEME))
+    return refused(fieldError('validation_failed', '/target', `cannot be an address: ${MAIL_TARGET} selects all mail`));
+  const location = parseTargetParameter(target);
+  return location.ok ? ok({ ...filter, target: `${location.value}${URL.parse(target)?.search}` }) : location;
 }
 
 interface FailureRange {

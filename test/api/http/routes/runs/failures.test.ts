@@ -98,4 +98,17 @@ test('`target` selects the same runs among dead letters as among all runs, and e
   ])
     assert.equal(jsonBodyOf(await discard(`http://a:1812/${target}`)).matched, runs, target);
   assert.match((await discard('http')).text, /must be a URL/);
+  assert.match((await discard('mailto:ops@example.com')).text, /smtp:\/\/relay selects all mail/);
+});
+
+test('a filter by reason or error type omits the runs that have never failed', async () => {
+  const server = createTestServer();
+  const failed = await createFailedTask(server, 'a', 'http://a/');
+  const json = { schedule: '* * * * * *', callback: { url: 'http://a/' } };
+  const { id } = jsonBodyOf(await server.inject('POST', '/v1/tasks', { json }));
+  server.clock.advance(1_000);
+  server.node.fire(id as never, { ...RESPONSE, status: 204 });
+  const list = async (query: string) =>
+    jsonBodyOf(await server.inject('GET', `/v1/executions?${query}`)).items.map(({ task }) => task.id);
+  assert.deepEqual([await list('error_type=-'), await list('reason=unknown')], [[failed], []]);
 });
