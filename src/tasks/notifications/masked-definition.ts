@@ -30,7 +30,7 @@ function maskLiterals(text: string): string {
   return parts.map((part, at) => (part === '' || isShown(part, at) ? part : MASK)).join('');
 }
 
-export const maskValue = (name: string, value: string): string =>
+const maskValue = (name: string, value: string): string =>
   CREDENTIAL_NAME.test(name) || looksLikeToken(value.replace(REFERENCE, ' ')) ? maskLiterals(value) : value;
 
 /** A parameter without a value can be a token itself, as in `?TOKEN` or `?BASE64==`. */

@@ -16,7 +16,6 @@ export interface JsonBody {
   readonly unknownCallbackFields?: readonly string[];
 }
 
-/** The gzip magic number (RFC 1952 §2.3.1). */
 /** What a route declares about its body. */
 interface BodyRules {
   readonly isBulk?: boolean;
@@ -24,6 +23,7 @@ interface BodyRules {
   readonly bodyLimits?: { readonly members?: number };
 }
 
+/** The gzip magic number (RFC 1952 §2.3.1). */
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b]);
 const GZIP_MESSAGE = 'the body is compressed with gzip: send it uncompressed';
 
@@ -70,9 +70,9 @@ function describeInvalidUtf8(text: string, at: number): string {
 const VALIDATED_DEPTH = 3;
 
 /**
- * Refuses an array or object with more members than any schema allows, and names its limit in `schema`. This runs before schema
- * validation, because reporting 80,000 invalid items individually would block the event loop for too long (invariant
- * I10).
+ * Refuses an array or object with more members than any schema allows, and names its limit in `schema`. This runs
+ * before schema validation, because reporting 80,000 invalid items individually would block the event loop for too long
+ * (invariant I10).
  */
 export function checkMemberCounts(
   value: unknown,
