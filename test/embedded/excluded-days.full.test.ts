@@ -45,7 +45,7 @@ describe('excluded days', () => {
     assert.equal((await client().get({ key: 'ended' }))?.state, 'completed');
     assert.deepEqual(
       (await listMissedRuns(url())).filter((one) => one.startsWith('ended')),
-      ['ended 12-23 09:00 12-23 09:00'],
+      ['ended 12-23 09:00 12-25 11:59'],
     );
     const givenUp = await client().get({ key: 'soon' });
     assert.equal(

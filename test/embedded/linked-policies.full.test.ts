@@ -319,9 +319,9 @@ describe('a task with an inherited schedule', () => {
     assert.deepEqual(await states('c'), ['skipped', 'succeeded']);
     const missed = await Array.fromAsync(client().missed());
     assert.deepEqual(missed.map(({ task, reason, from, through }) => [task.key, reason, from, through]).sort(), [
-      ['a', 'no_sender', '2027-03-01T00:01:00.000Z', '2027-03-01T23:59:00.000Z'],
-      ['b', 'upstream', '2027-03-01T00:01:00.000Z', '2027-03-01T23:59:00.000Z'],
-      ['c', 'upstream', '2027-03-01T00:01:00.000Z', '2027-03-01T23:59:00.000Z'],
+      ['a', 'no_sender', '2027-03-01T00:01:00.000Z', '2027-03-01T23:59:59.999Z'],
+      ['b', 'upstream', '2027-03-01T00:01:00.000Z', '2027-03-01T23:59:59.999Z'],
+      ['c', 'upstream', '2027-03-01T00:01:00.000Z', '2027-03-01T23:59:59.999Z'],
     ]);
   });
 

@@ -7,7 +7,6 @@ import * as answers from '../../../src/api/http/responses/schemas.ts';
 import type { ApiRoute } from '../../../src/api/http/route.ts';
 import { BASE_ROUTES } from '../../../src/api/http/routes/api-routes.ts';
 import { statisticsCountsSchema } from '../../../src/api/http/routes/monitoring/statistics.ts';
-import { countedMissedRunsSchema } from '../../../src/api/http/routes/runs/missed.ts';
 import { occurrenceCountsSchema } from '../../../src/api/http/routes/runs/occurrence-report.ts';
 import { type FieldRow, fieldRows, type JsonSchema } from './fields.ts';
 import { inlineCode, markdownTable, toSentence } from './markdown.ts';
@@ -19,7 +18,7 @@ const SHARED_RESPONSES: readonly (readonly [title: string, schema: TSchema])[] =
   ['Run', answers.executionSchema],
   ['Run summary', answers.lastRunSchema],
   ['Run with task', answers.deadLetterSchema],
-  ['Missed runs', countedMissedRunsSchema],
+  ['Missed runs', answers.missedRunsSchema],
   ['Dropped runs', answers.droppedRunsSchema],
   ['Occurrence counts', occurrenceCountsSchema],
   ['Task history entry', answers.taskRecordSchema],

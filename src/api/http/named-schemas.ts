@@ -8,6 +8,7 @@ import {
   failureGroupSchema,
   healthSchema,
   listedTaskSchema,
+  missedRunsSchema,
   pageSchema,
   previewSchema,
   problemSchema,
@@ -17,7 +18,6 @@ import {
   waitSchema,
 } from './responses/schemas.ts';
 import type { ApiRoute } from './route.ts';
-import { countedMissedRunsSchema } from './routes/runs/missed.ts';
 import { healthReportSchema, incidentSchema, kindCountsSchema } from './routes/tasks/task-health.ts';
 
 /**
@@ -43,7 +43,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   DeadLetter: deadLetterSchema,
   FailureGroup: failureGroupSchema,
   TaskReference: deadLetterSchema.properties.task,
-  MissedRuns: countedMissedRunsSchema,
+  MissedRuns: missedRunsSchema,
   TaskRecord: taskRecordSchema,
   SchedulePreview: previewSchema,
   ClusterProblem: clusterProblemSchema,

@@ -73,7 +73,7 @@ export function MissedList({ page, filter, cursors }: RunListProps) {
   const backfill = { client: page.client, fetched };
   const columns: readonly Column<MissedRuns>[] = [
     TASK_COLUMN,
-    { title: 'Due', cell: (row) => formatDueTimeRange(Date.parse(row.from), Date.parse(row.through)) },
+    { title: 'Due', cell: (row) => formatDueTimeRange(Date.parse(row.from), Date.parse(row.last ?? row.through)) },
     { title: 'Runs', isNumeric: true, cell: ({ count }) => count && formatCount(count) },
     { title: 'Reason', cell: (row) => (row.has_failed_run ? FAILED_RANGE_LABEL : describeSkipReason(row.reason)) },
     { title: 'Recorded', cell: ({ at }) => <Timestamp at={at} /> },

@@ -6,7 +6,7 @@ import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
 import type { TaskId, TaskRecord } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
-import { closedObject, countSchema, optionalText } from '../../../admin/schema-builders.ts';
+import { optionalText } from '../../../admin/schema-builders.ts';
 import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -38,11 +38,6 @@ import { createRangeTrimmer, type MissedRange, type RangeTrimmer } from './still
 
 /** /v1/missed: the due times of all tasks that were skipped and not sent since, so that a user can backfill some of them. */
 
-export const countedMissedRunsSchema = closedObject({
-  ...missedRunsSchema.properties,
-  count: Type.Optional(countSchema('How many times are still missed. Absent if the schedule no longer has them.')),
-});
-
 export const listMissedRoute = defineRoute({
   id: 'listMissed',
   method: 'GET',
@@ -68,7 +63,7 @@ export const listMissedRoute = defineRoute({
   success: {
     status: 200,
     description: 'One page. It can be shorter than `limit` even if more pages follow.',
-    schema: pageSchema(countedMissedRunsSchema),
+    schema: pageSchema(missedRunsSchema),
   },
   errors: ['cursor_refused'],
   async handle({ query, signal }, { node, clock }) {
@@ -117,7 +112,7 @@ export const listMissedRoute = defineRoute({
       if (left !== null) listed.push({ ...one, left });
     }
     return buildPageResponse(
-      countedMissedRunsSchema,
+      missedRunsSchema,
       listed,
       limit,
       missedJson,
@@ -134,7 +129,7 @@ type ListedRange = WithTask<MissedDueTimes> & { readonly left: MissedRange };
 const findRecord = ({ task, row: missed }: WithTask<MissedDueTimes>): Partial<TaskRecord> =>
   task.records.find(({ atMs, fromMs }) => atMs === missed.atMs && fromMs === missed.fromMs) ?? { reason: 'changed' };
 
-function missedJson(row: ListedRange): BodyOf<typeof countedMissedRunsSchema> {
+function missedJson(row: ListedRange): BodyOf<typeof missedRunsSchema> {
   const { task, row: missed, left } = row;
   const { reason, nominalMs, hasFailedRun } = findRecord(row);
   return {
@@ -142,6 +137,7 @@ function missedJson(row: ListedRange): BodyOf<typeof countedMissedRunsSchema> {
     at: toTimestamp(missed.atMs),
     from: toTimestamp(left.fromMs),
     through: toTimestamp(left.throughMs),
+    last: left.lastMs === undefined ? undefined : toTimestamp(left.lastMs),
     count: left.count,
     nominal_at: nominalMs === undefined ? undefined : toTimestamp(nominalMs),
     reason,

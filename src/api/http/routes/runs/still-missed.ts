@@ -9,8 +9,8 @@ import { readAllExecutions, readOccurrences } from './backfill-scan.ts';
 /** After this many due times of a range, a backfill counts as a whole, so that a long outage costs no more. */
 const SINGLE_CHECKS_MAX = 100;
 
-/** It starts and ends at a due time. `count` is absent if a change of the schedule has removed its times. */
-export type MissedRange = DueSpan & { readonly count?: number };
+/** `lastMs` is its last due time. That and `count` are absent if a change of the schedule has removed its times. */
+export type MissedRange = DueSpan & { readonly lastMs?: number; readonly count?: number };
 
 /** Removes the due times that are no longer missed from both ends of a skipped range. Returns null if none is left. */
 export type RangeTrimmer = (range: DueSpan) => MissedRange | null;
@@ -62,9 +62,11 @@ export async function createRangeTrimmer(
     for (let checks = 0; fromMs <= range.throughMs && !isListed(fromMs); checks += 1)
       fromMs = findNextMs(skipFrom(fromMs, checks).throughMs);
     if (fromMs > range.throughMs) return null;
-    let throughMs = planner.latestFireMs(schedule, fromMs, range.throughMs);
-    for (let checks = 0; throughMs > fromMs && !isListed(throughMs); checks += 1)
-      throughMs = planner.latestFireMs(schedule, fromMs, Math.max(fromMs, skipFrom(throughMs, checks).fromMs - 1));
-    return { fromMs, throughMs, count: countListed({ fromMs, throughMs }) };
+    let lastMs = planner.latestFireMs(schedule, fromMs, range.throughMs);
+    for (let checks = 0; lastMs > fromMs && !isListed(lastMs); checks += 1)
+      lastMs = planner.latestFireMs(schedule, fromMs, Math.max(fromMs, skipFrom(lastMs, checks).fromMs - 1));
+    // It ends just before the due time that was sent, so that it can be the exclusive end of a backfill.
+    const throughMs = Math.min(range.throughMs, findNextMs(lastMs) - 1);
+    return { fromMs, throughMs, lastMs, count: countListed({ fromMs, throughMs }) };
   };
 }

@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Compile } from 'typebox/compile';
-import { pageSchema } from '../../../../../src/api/http/responses/schemas.ts';
-import { countedMissedRunsSchema } from '../../../../../src/api/http/routes/runs/missed.ts';
+import { missedRunsSchema, pageSchema } from '../../../../../src/api/http/responses/schemas.ts';
 import { assertProblem, createTestServer, jsonBodyOf } from '../../test-server.ts';
 
-const conforms = Compile(pageSchema(countedMissedRunsSchema));
+const conforms = Compile(pageSchema(missedRunsSchema));
 
 test('/v1/missed lists missed due times with their tasks, newest first, with pagination', async () => {
   const server = createTestServer();

@@ -14,8 +14,7 @@ async function startAfterDowntime(t: TestContext, fields: object) {
   return {
     ...fixture,
     readMissed,
-    listMissed: async () =>
-      (await readMissed()).map(({ from, through }) => `${from.slice(11, 16)}-${through.slice(11, 16)}`),
+    listMissed: async () => (await readMissed()).map(({ from, last }) => `${from.slice(11, 16)}-${last.slice(11, 16)}`),
     async backfill(from: string, through = from): Promise<void> {
       await fixture.client().backfill({ key: 'sync' }, { from, to: new Date(Date.parse(through) + 1) });
       await fixture.settle();
@@ -67,4 +66,14 @@ test('a range counts its times, without those that a backfill has sent from its 
   await backfill('2027-03-01T01:40:00Z');
   await backfill('2027-03-01T04:00:00Z', '2027-03-01T04:01:00Z');
   assert.deepEqual(await readCounts(), [176]);
+});
+
+test('a backfill with the `from` and `through` of a range sends its last time too', async (t) => {
+  const { readMissed, backfill, client, settle, takeCalls } = await startAfterDowntime(t, { misfire: 'skip' });
+  await backfill('2027-03-01T04:00:00Z');
+  takeCalls();
+  const [{ from, through }] = await readMissed();
+  await client().backfill({ key: 'sync' }, { from, to: through });
+  await settle();
+  assert.deepEqual([takeCalls().length, await readMissed()], [2, []]);
 });
