@@ -84,8 +84,8 @@ test('the sums of a report count what the reports of the single tasks count', as
     (await readItems(url(), query)).flatMap(({ tasks, total }) =>
       tasks === undefined ? [] : `${tasks} ${total.succeeded}`,
     );
-  assert.deepEqual(await listSums('sum=uneventful'), ['6 5', '6 5', '6 5']);
-  assert.deepEqual(await listSums('sum=idle&since=2027-03-02'), ['3 0', '3 0', '3 0']);
+  assert.deepEqual(await listSums('sum=uneventful'), ['7 5', '7 5', '7 5']);
+  assert.deepEqual(await listSums('sum=idle&since=2027-03-02'), ['4 0', '4 0', '4 0']);
 });
 
 test('the table of a report has one row for each job type also in a pipe, and CSV one for each task', async (t) => {

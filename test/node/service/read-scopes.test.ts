@@ -101,6 +101,7 @@ function aimAt(namespace, taskId) {
     backfillForecast: { backfills: [{ taskId, spans: [] }] },
     wholeTasks: { filter: {}, tasks: [summaries.get(taskId)] },
     occurrences: { taskId },
+    occurrenceList: { ...list, sums: null },
     failingTasks: list,
     soonestTasks: list,
     upcomingRuns: { namespace, limit: 10 },

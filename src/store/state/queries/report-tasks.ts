@@ -35,16 +35,17 @@ interface ReportTask<Task> {
 const DEFINITION_SQL = 'coalesce(summary, definition)';
 
 /**
- * Selects each task with the time of its only occurrence, if that has succeeded or lies after the period. The time is
+ * Selects each task with the time of its only occurrence, if that has succeeded or lies outside the period. The time is
  * null for any task that needs `buildOccurrenceHistory`, such as one with a ledger, a skipped time or a manual run.
  * Parsing the rows would take twice as long as searching their canonical text (`rows.ts`), in which no string can match.
  */
 const TASKS_SQL = `SELECT CAST(id AS TEXT),
     CASE WHEN NOT @areKindsKnown OR id IN recurring_tasks OR instr(status, '"ledger":') OR ${DEFINITION_SQL} LIKE '%"fromMs":%'
       OR (@knownFromMs > 0 AND iif(json_valid(status), status ->> 'createdAtMs' < @knownFromMs, 1)) THEN NULL
-    WHEN due_at >= @toMs AND instr(status, '"runCount":0,') THEN due_at
-    WHEN state = 'completed' AND instr(status, '"runCount":1,') THEN
-      (SELECT ${SCHEDULED_AT_SQL} FROM executions WHERE task_id = id AND run = 1 AND executions.state = 'succeeded'
+    WHEN (due_at >= @toMs OR state = 'cancelled') AND instr(status, '"runCount":0,') THEN @toMs
+    WHEN finished_at IS NOT NULL AND instr(status, '"runCount":1,') THEN
+      (SELECT ${SCHEDULED_AT_SQL} AS at FROM executions WHERE task_id = id AND run = 1
+       AND (executions.state = 'succeeded' OR at < @fromMs)
        AND NOT instr(document, '"shiftMs":') AND instr(document, '"trigger":') = instr(document, '"trigger":"schedule"'))
     END,
     iif(id IN listed_tasks, '', substr(${DEFINITION_SQL}, 1, instr(${DEFINITION_SQL}, '"tags":[')))
@@ -81,7 +82,7 @@ function prepareReportScan(database: Database.Database) {
     const areKindsKnown = Number(isTableComplete(database, LISTED_TASKS) && isTableComplete(database, RECURRING_TASKS));
     const rows: ReportTask<SerializedTask>[] = [];
     const sums = new Map<string, TaskSum>();
-    for (const [taskId, atMs, jobLabels] of step.select<Row>(TASKS_SQL, { toMs, knownFromMs, areKindsKnown })) {
+    for (const [taskId, atMs, jobLabels] of step.select<Row>(TASKS_SQL, { fromMs, toMs, knownFromMs, areKindsKnown })) {
       const day = atMs === null || atMs >= toMs ? -1 : boundariesMs.findLastIndex((startMs) => startMs <= atMs);
       if (atMs === null || (of === 'idle' && day >= 0)) rows.push({ task: readTask(taskId) });
       else {
