@@ -28,7 +28,7 @@ import {
 } from '../../responses/api-error.ts';
 import { jsonResponse, pageResponse } from '../../responses/checked-json.ts';
 import { executionSchema, pageSchema, taskRecordSchema } from '../../responses/schemas.ts';
-import { serializeExecutionDetail, toExecutionJson, toTaskRecordJson } from '../../responses/task-json.ts';
+import { serializeExecutionDetail, toExecutionJson, toTaskRecordJson, toTimestamp } from '../../responses/task-json.ts';
 import { type ApiContext, type ApiRequest, type ApiResponse, defineRoute } from '../../route.ts';
 
 /** Routes for the history of a task: its executions with their attempts, and its own events. */
@@ -210,18 +210,24 @@ const listEvents = defineRoute({
   async handle(request, { node }) {
     const task = await findTaskSummary(request, node, parseConsistency(request.query));
     if ('failed' in task) return task;
-    const items = buildTaskHistory(task).map((record) => toTaskRecordJson(endAtDueTime(record, task, node.planner)));
+    const items = buildTaskHistory(task).map((record) => ({
+      ...toTaskRecordJson(record),
+      last: findLastDueTime(record, task, node.planner),
+    }));
     return pageResponse(eventPageSchema, { items }, null);
   },
 });
 
 /** A skipped range is stored up to the time of the skip. After a change of the task, its due times are not known. */
-function endAtDueTime(record: TaskRecord, { definition, records }: TaskSummary, planner: SchedulePlanner): TaskRecord {
-  const { atMs, fromMs, throughMs } = record;
-  if (fromMs === undefined || throughMs === undefined) return record;
+function findLastDueTime(
+  { atMs, fromMs, throughMs }: TaskRecord,
+  { definition, records }: TaskSummary,
+  planner: SchedulePlanner,
+): string | undefined {
+  if (fromMs === undefined || throughMs === undefined) return undefined;
   const wasChanged = records.some((one) => one.type === 'TaskUpdated' && one.atMs >= atMs);
-  if (wasChanged || planner.nextFireMs(definition.schedule, fromMs - 1) !== fromMs) return record;
-  return { ...record, throughMs: planner.latestFireMs(definition.schedule, fromMs, throughMs) };
+  if (wasChanged || planner.nextFireMs(definition.schedule, fromMs - 1) !== fromMs) return undefined;
+  return toTimestamp(planner.latestFireMs(definition.schedule, fromMs, throughMs));
 }
 
 export const executionRoutes = [listExecutions, readExecution, readExecutionById, cancelExecution, listEvents];
