@@ -152,6 +152,6 @@ test('the list runs a single task through its own route, and reports the warning
     return { ok: true, value: { done: 1, failed: [], next_cursor: null, warnings: ['about upload'] } };
   };
   for (const verb of ['run', 'pause'] satisfies BulkAction[])
-    await runBulkAction({ send } as unknown as ApiClient, verb, { ids: ['7'] }, (_, warnings) => calls.push(warnings));
+    await runBulkAction({ send } as unknown as ApiClient, verb, ['7'], (_, warnings) => calls.push(warnings));
   assert.deepEqual(calls, ['v1/tasks/7/run', ['about upload'], 'v1/tasks/bulk/pause', ['about upload']]);
 });

@@ -12,9 +12,9 @@ import { escapeJsonPointer, normalizeName, truncateName } from './schema-validat
 const CONDITIONS = ['dry_run', 'namespace', 'if_match', 'if_none_match', 'idempotency_key'];
 
 /** The names with which lists and actions select what exists already. */
-const SELECTORS = `all app calendar created_from created_to cursor delivery error_type failing filter from group health
-  id ids job key limit limit_name name name_contains node_id notifications one_time_jobs origin payload queued reason
-  recurring run schedules search since state tag tags target task_id to until upstream url version`.split(/\s+/);
+const SELECTORS = `all app calendar created_from created_to cursor dead_letters delivery error_type failing filter from
+  group health id ids job key limit limit_name name name_contains node_id notifications one_time_jobs origin payload queued
+  reason recurring run schedules search since state tag tags target task_id to until upstream url version`.split(/\s+/);
 
 /** A route that only creates tasks selects none. */
 const CREATION_PATH = /^\/(?:xcron\/createTask|v1(?:\/namespaces\/\{namespace\})?\/(?:tasks|jobs))$/;

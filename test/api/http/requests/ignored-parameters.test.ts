@@ -12,7 +12,7 @@ interface Schema {
 const listFields = (schema: unknown): readonly string[] => Object.keys((schema as Schema)?.properties ?? {});
 
 /** These parameters of lists change only how the items are shown. */
-const PRESENTATION = ['consistency', 'order', 'runs', 'days', 'timezone'];
+const PRESENTATION = ['consistency', 'order', 'runs', 'days', 'sum', 'timezone'];
 const CREATION = /^(?:createTask|enqueueJobs)/;
 
 test('every write refuses a dry run, a filter or one of its own fields in a query that it would ignore', () => {

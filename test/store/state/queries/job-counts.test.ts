@@ -15,7 +15,10 @@ test('job counts stay exact while tasks change before, during and after the scan
     removeDirectory(directory);
   });
   const given = new Scenario();
-  const ids = Array.from({ length: 4_000 }, (_, at) => given.create(at % 5 === 0 ? {} : job(at % 3)).taskId);
+  const ids = Array.from(
+    { length: 4_000 },
+    (_, at) => given.create({ ...(at % 5 > 0 && job(at % 3)), ...(at % 7 === 0 && { schedule: 'in 1 hour' }) }).taskId,
+  );
   async function apply(): Promise<void> {
     for (let at = projection.appliedIndex; at < given.entries.length; at += 1)
       await applyToProjection(projection, at + 1, given.entries[at]);
@@ -48,8 +51,20 @@ test('job counts stay exact while tasks change before, during and after the scan
   const expected = new Map();
   for (const { definition, state } of given.state.tasks.values()) {
     const { url } = definition.callback;
-    const counts = expected.get(url) ?? { scheduled: 0, paused: 0, completed: 0, cancelled: 0, withEndpoint: 0 };
-    if (url.startsWith('xcron:')) expected.set(url, { ...counts, [state]: counts[state] + 1 });
+    const counts = expected.get(url) ?? {
+      scheduled: 0,
+      paused: 0,
+      completed: 0,
+      cancelled: 0,
+      withEndpoint: 0,
+      oneTime: 0,
+    };
+    if (url.startsWith('xcron:'))
+      expected.set(url, {
+        ...counts,
+        [state]: counts[state] + 1,
+        oneTime: counts.oneTime + Number(definition.schedule.kind === 'once'),
+      });
   }
   assert.equal(expected.size, 5);
   assert.deepEqual(counter.namespaces.get(undefined).types, expected);
@@ -57,8 +72,10 @@ test('job counts stay exact while tasks change before, during and after the scan
 
 test('a namespace with too many job types does not displace those of another', () => {
   const counter = new JobCounter();
-  for (let name = 0; name <= 1_000; name += 1) counter.add({ ...job(name), namespace: 'noisy' }, 'scheduled', 1);
-  counter.add(job('mail'), 'scheduled', 1);
+  const schedule = { kind: 'once' };
+  for (let name = 0; name <= 1_000; name += 1)
+    counter.add({ ...job(name), schedule, namespace: 'noisy' }, 'scheduled', 1);
+  counter.add({ ...job('mail'), schedule }, 'scheduled', 1);
   const summaries = [...counter.namespaces.values()].map(({ types, isTruncated }) => `${types.size} ${isTruncated}`);
   assert.deepEqual(summaries, ['1000 true', '1 false']);
 });

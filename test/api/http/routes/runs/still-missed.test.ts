@@ -35,6 +35,15 @@ test('a time that has missed its start_within leaves both lists, and is sent onc
   assert.deepEqual(await listMissed(), []);
 });
 
+test('an event names the last skipped due time, and its end is the exclusive end of a backfill', async (t) => {
+  const { client, settle, takeCalls } = await startAfterDowntime(t, { misfire: 'skip' });
+  const { from, through, last } = (await client().history({ key: 'sync' })).at(-1);
+  assert.equal(last, '2027-03-01T04:00:00.000Z');
+  await client().backfill({ key: 'sync' }, { from, to: through });
+  await settle();
+  assert.deepEqual(takeCalls(), ['sync 01T02:00', 'sync 01T03:00', 'sync 01T04:00']);
+});
+
 test('a range loses the times that are sent, and a time that fails moves to the failures', async (t) => {
   const { listMissed, backfill, statuses } = await startAfterDowntime(t, { misfire: 'skip' });
   assert.deepEqual(await listMissed(), ['02:00-04:00']);
