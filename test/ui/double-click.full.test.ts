@@ -72,28 +72,47 @@ for (const [name, stop] of Object.entries(STOPS))
     await page.getByRole('dialog').waitFor({ state: 'detached' });
   });
 
+const FAILURES = BULK_BATCH_SIZE + 1;
+
+/** Opens the dialog that retries or discards the dead letters of two batches. */
+async function openFailures(t: TestContext, verb: string) {
+  const node = await startRestartableNode(t, '2027-01-01T00:00:00Z');
+  node.target.respond = () => 400;
+  const task = { schedule: '2027-01-01T00:01:00Z', callback: { url: node.target.url } };
+  await node.client().putAll(Array.from({ length: FAILURES }, (_, at) => ({ ...task, key: `task-${at}` })));
+  await node.clock.advance('2m');
+  node.target.respond = () => 204;
+  const { page } = await openPage(t, browser, `${node.url()}/#/failed`);
+  await button(page, `${verb} all`).click();
+  const release = await holdRequests(page, `dead-letters/${verb.toLowerCase()}`);
+  return { node, page, confirm: button(page, `${verb} ${FAILURES} runs`), release };
+}
+
 for (const [verb, past, resent] of [
   ['Retry', 'retried', 1],
   ['Discard', 'discarded', 0],
-] as const)
+] as const) {
   test(`a double click on ${verb} reaches the runs of all batches`, async (t) => {
-    const node = await startRestartableNode(t, '2027-01-01T00:00:00Z');
-    const count = BULK_BATCH_SIZE + 1;
-    node.target.respond = () => 400;
-    const task = { schedule: '2027-01-01T00:01:00Z', callback: { url: node.target.url } };
-    await node.client().putAll(Array.from({ length: count }, (_, at) => ({ ...task, key: `task-${at}` })));
-    await node.clock.advance('2m');
-    node.target.respond = () => 204;
-    const { page } = await openPage(t, browser, `${node.url()}/#/failed`);
-    await button(page, `${verb} all`).click();
-    const release = await holdRequests(page, `dead-letters/${verb.toLowerCase()}`);
-    await doubleClick(button(page, `${verb} ${count} runs`), button(page, 'Stop'));
+    const { node, page, confirm, release } = await openFailures(t, verb);
+    await doubleClick(confirm, button(page, 'Stop'));
     release();
-    await page.getByText(`${count} runs were ${past}.`).waitFor();
+    await page.getByText(`${FAILURES} runs were ${past}.`).waitFor();
     await node.clock.advance('1m');
-    assert.equal(node.target.received.length, count + resent * count);
+    assert.equal(node.target.received.length, FAILURES + resent * FAILURES);
     assert.deepEqual(await Array.fromAsync(node.client().failures()), []);
   });
+
+  test(`a stopped ${verb} ends after its batch, and says how far it got`, async (t) => {
+    const { node, page, confirm, release } = await openFailures(t, verb);
+    await confirm.click();
+    await button(page, 'Stop').click();
+    release();
+    await page.getByText(`Stopped: ${BULK_BATCH_SIZE} runs were ${past}.`).waitFor();
+    await node.clock.advance('1m');
+    assert.equal(node.target.received.length, FAILURES + resent * BULK_BATCH_SIZE);
+    assert.equal((await Array.fromAsync(node.client().failures())).length, 1);
+  });
+}
 
 test('a double click on Pause leaves a job type paused, and a later click resumes it', async (t) => {
   const node = await startRestartableNode(t, '2027-01-01T00:00:00Z');
