@@ -93,6 +93,18 @@ describe('links to the debugger and the sandbox', () => {
     await page.waitForURL(/search=no%20such%20actor/);
   });
 
+  test('a fragment without fields is written once', async (t) => {
+    const node = await startRestartableNode(t, START);
+    const { page } = await openPage(t, browser, 'about:blank');
+    await page.clock.install();
+    await page.goto(`${node.url()}/debug`);
+    await page.getByLabel('Search actors').fill('n1');
+    await page.getByLabel('Search actors').fill('');
+    await page.evaluate('globalThis.writes = 0; history.replaceState = () => { writes += 1; }; 0');
+    await page.clock.runFor(3_000);
+    assert.equal(await page.evaluate('writes'), 0);
+  });
+
   test('an outage explains a missed run, and the link to its end outlives it', async (t) => {
     const node = await startRestartableNode(t, START);
     node.target.respond = () => 503;

@@ -34,7 +34,7 @@ export function replaceHash(hash: string): void {
   } catch {
     // Safari throws at its rate limit, whereas Chromium ignores the call.
   }
-  unwritten = location.hash === hash ? null : { hash, replaces: location.hash };
+  unwritten = location.hash === new URL(hash, location.href).hash ? null : { hash, replaces: location.hash };
   clearTimeout(rewriteTimer);
   if (unwritten !== null) rewriteTimer = setTimeout(() => replaceHash(getHash()), REWRITE_DELAY_MS);
   for (const listener of listeners) listener();
