@@ -96,3 +96,24 @@ test('the incident of a paused job type names that type', async (t) => {
   const { page } = await openPage(t, browser, url());
   assert.equal(await page.getByRole('link', { name: /^Jobs paused/ }).innerText(), 'Jobs paused: shop:charge');
 });
+
+test('an incident never discards the runs of another one that has the same target and reason', async (t) => {
+  const { client, clock, url, put } = await startRestartableNode(t, '2027-01-01T00:00:30Z');
+  const links = { a: 'dump', b: 'export', c: 'export' };
+  for (const key of ['dump', 'export']) await put(key, { schedule: '0 * * * *' });
+  for (const [key, upstream] of Object.entries(links)) await put(key, { schedule: '0 * * * *', after: [upstream] });
+  for (const key of ['dump', 'export']) await client().cancel({ key });
+  await clock.advance('110m');
+  const { page } = await openPage(t, browser, url());
+  await page.getByRole('link', { name: /^Failed runs: .+2 tasks/ }).waitFor();
+  await page
+    .getByRole('button', { name: /^Discard: / })
+    .first()
+    .waitFor();
+  assert.equal(await page.getByRole('button', { name: /^Discard: / }).count(), 1);
+  await page.getByRole('button', { name: /^Discard: / }).click();
+  await page.getByRole('button', { name: 'Discard 1 run' }).click();
+  await page.getByText('1 run was discarded.').waitFor();
+  const left = await Array.fromAsync(client().failures());
+  assert.deepEqual(left.map(({ task }) => task.key).toSorted(), ['b', 'c']);
+});

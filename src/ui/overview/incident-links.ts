@@ -64,5 +64,13 @@ const CLOCK_SKEW_MS = 1_000;
 /** Omits the dead letters from before the incident, which a success has followed. */
 export const toDeadLetterFilter = (incident: Incident): RunListFilter => ({
   ...toRunFilter(incident),
+  task: incident.task_count === 1 ? (incident.tasks[0]?.id ?? '') : '',
   from: new Date(Date.parse(incident.since) - CLOCK_SKEW_MS).toISOString(),
 });
+
+/** Incidents with these reasons differ in the upstream task or in the relay's reply, which no filter selects. */
+const SHARED_REASONS: readonly string[] = ['upstream_missing', 'mail_rejected', 'mail_deferred'];
+
+/** Whether `toDeadLetterFilter` omits the dead letters of all other incidents. */
+export const hasOwnFilter = ({ task_count, target, reason }: Incident): boolean =>
+  task_count === 1 || (target !== null && reason !== undefined && !SHARED_REASONS.includes(reason));

@@ -22,7 +22,7 @@ import { FailureActions } from '../runs/failure-actions.tsx';
 import { toSharedQuery } from '../runs/run-query.ts';
 import { Excerpt } from '../runs/run-table.tsx';
 import { useUpstreamTask } from '../tasks/upstream-task.ts';
-import { incidentUrl, toDeadLetterFilter } from './incident-links.ts';
+import { hasOwnFilter, incidentUrl, toDeadLetterFilter } from './incident-links.ts';
 
 const COLLAPSED_ROWS = 8;
 const NAMED_TASKS_MAX = 3;
@@ -105,12 +105,14 @@ function DeadLetterActions({ client, incident, onChange }: CauseProps) {
       <a class="small quiet" href={failuresUrl(filter)} aria-label={`Failed runs: ${title}`}>
         Failed runs
       </a>
-      <FailureActions
-        client={client}
-        filter={toSharedQuery(filter, Date.now())}
-        description={title}
-        onDone={onChange}
-      />
+      {hasOwnFilter(incident) && (
+        <FailureActions
+          client={client}
+          filter={toSharedQuery(filter, Date.now())}
+          description={title}
+          onDone={onChange}
+        />
+      )}
     </>
   );
 }
