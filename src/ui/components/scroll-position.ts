@@ -15,7 +15,10 @@ let pending: { readonly top: number; readonly untilMs: number } | null = null;
 /** The time limit for restoring a scroll position. A later restore would move the page while the user is reading it. */
 const RESTORE_TIMEOUT_MS = 3_000;
 
-/** Whether the current page was reached with the browser's back or forward button. */
+/**
+ * Whether the current page was reached with the browser's back or forward button, and the user has done nothing on it
+ * yet. What the user opens there, such as a dialog, must not start from a cached response.
+ */
 export const isBackNavigation = (): boolean => isBack;
 
 const idOf = (state: unknown): string | null =>
@@ -34,6 +37,7 @@ export function trackScrollPositions(): void {
 
 function cancelRestore(): void {
   pending = null;
+  isBack = false;
 }
 
 /** Call this after the URL has changed and before the new page renders. */

@@ -1,10 +1,10 @@
 import { Send } from 'lucide-preact';
 import { isMailUrl } from '../../tasks/callbacks/mail-url.ts';
 import { isPreRequestError } from '../../tasks/runs/attempt-errors.ts';
-import { prettyPrintJson } from '../api/json-text.ts';
 import type { Attempt, RunRequest, RunWithBody, TaskWithBody } from '../api/responses.ts';
 import { CopyButton } from '../components/copy-button.tsx';
 import { Panel } from '../components/panel.tsx';
+import { formatBody } from '../tasks/editor/body-input.ts';
 import { getJobPayload, JsonPanel } from '../tasks/job-panels.tsx';
 import { MailFacts } from '../tasks/mail-facts.tsx';
 import { hasMadeRequest } from './run-timeline.ts';
@@ -90,7 +90,9 @@ function RequestPanel({ run, request: { sent, bodyText, attempts }, suffix }: Re
         {bodyText === null && sent == null ? null : (
           <>
             <dt>Body</dt>
-            <dd>{bodyText === null ? 'none' : <pre class="code small">{prettyPrintJson(bodyText)}</pre>}</dd>
+            <dd>
+              {bodyText === null ? 'none' : <pre class="code small">{formatBody(bodyText, sent?.headers ?? {})}</pre>}
+            </dd>
           </>
         )}
         <dt>webhook-id</dt>

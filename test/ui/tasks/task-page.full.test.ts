@@ -49,6 +49,23 @@ describe('the page of a task', () => {
     }
   });
 
+  test('a second custom run after a reload has its own values', async (t) => {
+    const { page, client, clock, requests } = await openTask(t);
+    const { id } = await client.update('key:dump', { variables: 'all', callback: { body: `id=\${run.id}` } });
+    await page.reload();
+    for (const run of [1, 2]) {
+      await page.getByRole('button', { name: 'More actions' }).click();
+      await page.getByRole('button', { name: 'Custom run' }).click();
+      const response = page.waitForResponse('**/run');
+      await page.getByRole('button', { name: 'Run with this body' }).click();
+      await response;
+      await clock.advance('1s');
+      assert.equal(requests.pop()?.body, `id=${id}-run-${run}`);
+    }
+    await page.goto(`${page.url()}/runs/2`);
+    assert.equal(await page.getByRole('region', { name: 'Sent request' }).locator('pre').innerText(), `id=${id}-run-2`);
+  });
+
   test('it says whether an alert has no recipient, is still to come, or was sent', async (t) => {
     const { page, client, clock, statuses, calls } = await openTask(t);
     const { callback } = await client.update('key:dump', { alert_after: 3 });

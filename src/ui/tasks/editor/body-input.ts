@@ -1,6 +1,7 @@
 /** Converts between a body as it is typed, which is what the target receives, and its JSON in the API. */
 
 import { contentTypeOf, JSON_TYPE } from '../../../tasks/callbacks/callback-text.ts';
+import { prettyPrintJson } from '../../api/json-text.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
@@ -57,3 +58,7 @@ export function toBodyInput(json: string | null, headers: Headers): BodyInput {
   });
   return bodyFormat === undefined ? { body: json, bodyFormat: 'quoted' } : { body: text, bodyFormat };
 }
+
+/** Returns a body for display: text as the target receives it, and JSON with one member per line. */
+export const formatBody = (json: string, headers: Headers): string =>
+  json.startsWith('"') ? toBodyInput(json, headers).body : prettyPrintJson(json);
