@@ -1,4 +1,5 @@
 import { formatDuration } from '../../lib/text/format-duration.ts';
+import { EXPIRY_ERRORS } from '../../tasks/runs/attempt-errors.ts';
 import { describeDeferral, describeWait, type Wait } from '../../tasks/runs/waits.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 import { awaitsUpstream, hasUpstream } from './upstream-wait.ts';
@@ -23,20 +24,11 @@ export type TimelineSpan = {
 export const getRunStartMs = ({ trigger, scheduled_at, created_at }: Execution): number =>
   Date.parse(trigger === 'schedule' ? scheduled_at : created_at);
 
-/** The errors of the attempts that only record why xcron has ended a run (unsent-runs.ts). */
-const UNSENT_ERRORS: readonly unknown[] = [
-  'target_down',
-  'given_up',
-  'replacement_lost',
-  'upstream_missing',
-  'restored',
-];
-
 /** Whether the attempt has tried to send its request, or will. */
 export const hasMadeRequest = (attempt: Attempt): boolean =>
   attempt.result === 'withheld'
     ? describeDeferral(attempt) !== null
-    : attempt.started_at !== null || !UNSENT_ERRORS.includes(attempt.error);
+    : attempt.started_at !== null || !EXPIRY_ERRORS.some((error) => error === attempt.error);
 
 const sumDurations = (waits: readonly Wait[]): number => waits.reduce((sum, wait) => sum + wait.duration_ms, 0);
 
