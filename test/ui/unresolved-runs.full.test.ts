@@ -75,6 +75,9 @@ test('the overview counts and links missed runs, and its backfill removes them f
 
   const page = await node.open(`#/tasks/${once.id}`);
   await page.getByText('The task has ended, and was never sent').waitFor();
+  assert.deepEqual(await page.getByRole('main').locator('.badge').allInnerTexts(), ['not sent']);
+  await page.goto(`${node.url()}/#/tasks?name=once`);
+  await page.getByRole('cell', { name: 'not sent', exact: true }).waitFor();
   await page.goto(`${node.url()}/#/runs`);
   await page.getByLabel('State').selectOption('Missed');
   await page.getByRole('table', { name: 'Missed runs' }).waitFor();
@@ -160,4 +163,36 @@ test('an unknown run that a backfill has repeated is not sent a third time', asy
   await press(page, 'Send again');
   await page.getByText('Run 2 has already repeated this run').waitFor();
   assert.deepEqual(await node.listCalls(), ['/sync 01:00:00', '/sync 01:00:00']);
+});
+
+test('no page calls an unknown run failed, or blames a node for a connection that the target closed', async (t) => {
+  const node = await startNode(t);
+  const { task } = await node.put('sync', { delivery: 'at_most_once', schedule: '0 * * * *' });
+  node.target.respond = () => 'close';
+  await node.clock.advance('1h');
+  const page = await node.open('');
+  for (const [path, text] of [
+    ['#/tasks', /^outcome unknown$/],
+    ['#/runs', /^the target closed the connection$/],
+    [`#/tasks/${task.id}/runs/1`, /Attempt 1 has an unknown outcome: the target closed the connection/],
+    [`debug#actor=task:${task.id}`, /because the outcome of the latest attempt at .+ is unknown/],
+    [`debug#actor=run:${task.id}/1`, /attempt 1 has an unknown outcome \(the target closed the connection\)/],
+  ] as const) {
+    await page.goto(`${node.url()}/${path}`);
+    await page.getByText(text).first().waitFor();
+  }
+});
+
+test('an unknown run of a task with jitter is sent again once', async (t) => {
+  const node = await startNode(t);
+  await node.put('sync', { delivery: 'at_most_once', schedule: '0 * * * *', jitter: '10m' });
+  node.target.respond = () => 'close';
+  await node.clock.advance('2027-01-01T01:30:00Z');
+  node.target.respond = () => 204;
+  const before = await node.listCalls();
+  const page = await node.open('#/failed');
+  await press(page, /^Send again: /);
+  await press(page, 'Send again');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  assert.deepEqual(await node.listCalls(), [...before, before.at(-1)].toSorted());
 });

@@ -40,6 +40,15 @@ export function StateBadge({ state, attempts }: StateBadgeProps) {
   return <Badge tone={tone}>{formatState({ state, attempts })}</Badge>;
 }
 
+type TaskProgress = Pick<Task, 'state' | 'job_state' | 'run_count'>;
+
+/** Whether the task has ended without a run, although nobody has cancelled it. */
+export const wasNeverSent = ({ state, job_state, run_count }: TaskProgress): boolean =>
+  state === 'completed' && run_count === 0 && job_state !== 'cancelled';
+
+export const TaskStateBadge = ({ task }: { readonly task: TaskProgress }) =>
+  wasNeverSent(task) ? <Badge tone="warn">not sent</Badge> : <StateBadge state={task.job_state ?? task.state} />;
+
 export function Badge({ tone, children }: { readonly tone: Tone; readonly children: string }) {
   return <span class={`badge badge-${tone}`}>{children}</span>;
 }

@@ -104,6 +104,7 @@ export function describeAttempt(attempt: Attempt, isJob = false): string {
         ? `failed: ${describeAttemptError(error ?? 'no response')}`
         : `returned ${status}${error === null ? '' : `: ${describeAttemptError(error)}`}`;
     case 'lost':
+      if (error !== null) return `has an unknown outcome: ${describeAttemptError(error)}`;
       return `ended by a cancellation or a node failure; the outcome of the ${isJob ? 'job' : 'request'} is unknown`;
     case 'withheld':
       return `not sent: ${describeWithheld(withheld_reason ?? null)}`;

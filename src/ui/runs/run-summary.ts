@@ -69,7 +69,7 @@ export function lastAttemptDurationMs({ attempts, state }: Execution, nowMs: num
 export function describeResult({ attempts }: Execution, target: string | null, isJob = false): string | null {
   const last = attempts.findLast(({ result }) => result !== 'open' && result !== 'withheld');
   if (last === undefined) return null;
-  if (last.result === 'lost') return 'the sending node exited or was unreachable';
+  if (last.result === 'lost' && last.error === null) return 'ended by a cancellation or a node failure';
   const message = formatHandlerMessage(last, isJob);
   if (message !== null) return message;
   const parts = [

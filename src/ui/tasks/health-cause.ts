@@ -1,6 +1,6 @@
 import { parseWorkerTarget } from '../../tasks/callbacks/receiver.ts';
 import { describeMissingUpstream } from '../../tasks/upstream/upstream.ts';
-import type { Task } from '../api/responses.ts';
+import type { Execution, Task } from '../api/responses.ts';
 import { isolateBidi } from '../components/names.ts';
 
 /** A part of a phrase that can be linked. The label of a limit or a target is its name. */
@@ -9,10 +9,14 @@ export interface Subject {
   readonly label: string;
 }
 
-/** Describes why a task is not healthy, as the parts of one phrase. `isUnknown` is the state of its failing run. */
+/** `runs` are a task's newest runs, newest first. */
+export const isLatestFailureUnknown = (runs: readonly Execution[]): boolean =>
+  runs.find(({ state, failures }) => state === 'unknown' || state === 'failed' || failures > 0)?.state === 'unknown';
+
+/** Describes why a task is not healthy, as the parts of one phrase. */
 export function describeHealthCause(
   cause: NonNullable<Task['health_cause']>,
-  isUnknown = false,
+  runs: readonly Execution[],
 ): readonly (string | Subject)[] {
   const { kind, name, heartbeats_stopped, interrupted, upstream, missing_upstream } = cause;
   const named = (noun: string, subject: Subject['kind'] = 'target'): readonly (string | Subject)[] =>
@@ -26,7 +30,8 @@ export function describeHealthCause(
       return [...named('worker'), heartbeats_stopped ? ' sends no heartbeats for a running job' : ' is not connected'];
     case 'failed_runs':
       if (missing_upstream !== undefined) return [describeMissingUpstream(isolateBidi(missing_upstream))];
-      if (isUnknown) return ['the outcome of the latest attempt at ', ...named('target'), ' is unknown'];
+      if (isLatestFailureUnknown(runs))
+        return ['the outcome of the latest attempt at ', ...named('target'), ' is unknown'];
       if (interrupted) return ['its workers keep stopping before the job finishes'];
       return parseWorkerTarget(name)
         ? ['the latest attempt failed']

@@ -5,6 +5,7 @@ import { UNKNOWN_OUTCOME_ADVICE } from '../../tasks/runs/failure-reason.ts';
 import { describeMissingUpstream } from '../../tasks/upstream/upstream.ts';
 import type { Execution, TaskWithHealth } from '../api/responses.ts';
 import { Alert } from '../components/alert.tsx';
+import { wasNeverSent } from '../components/badge.tsx';
 import { HEALTH_STYLES } from '../components/health-badge.tsx';
 import { isolateBidi } from '../components/names.ts';
 import { pluralize } from '../components/numbers.ts';
@@ -12,7 +13,7 @@ import { formatStartTime } from '../components/relative-time.ts';
 import { useNow } from '../components/timestamp.tsx';
 import { failuresUrl, limitUrl, runsUrl, targetUrl } from '../route.ts';
 import { WaitCause } from '../runs/wait-cause.tsx';
-import { describeHealthCause, type Subject } from './health-cause.ts';
+import { describeHealthCause, isLatestFailureUnknown, type Subject } from './health-cause.ts';
 
 const adviseOnMissingUpstream = (key: string | undefined): string =>
   `${describeMissingUpstream(key && isolateBidi(key))}. Create it again and retry the run, or change “Runs after”`;
@@ -32,8 +33,6 @@ export function TaskStatus({ task, runs }: TaskStatusProps) {
   const { tone, icon: Icon } = HEALTH_STYLES[health_cause === null ? 'blocked' : health];
   // Such a run has not called the target that the cause names.
   const lacksUpstream = health_cause?.kind === 'failed_runs' && task.last_run?.error === 'upstream_missing';
-  const failing = runs.find(({ state, failures }) => state === 'unknown' || state === 'failed' || failures > 0);
-  const isUnknown = failing?.state === 'unknown';
   // The alert about the target gives the start of an outage.
   const since =
     health_since === null || health_cause?.kind === 'target_down'
@@ -49,11 +48,11 @@ export function TaskStatus({ task, runs }: TaskStatusProps) {
               <strong>{`${health.charAt(0).toUpperCase()}${health.slice(1)}${since}:`}</strong>{' '}
               {lacksUpstream
                 ? adviseOnMissingUpstream(health_cause.missing_upstream)
-                : describeHealthCause(health_cause, isUnknown).map(renderPart)}
+                : describeHealthCause(health_cause, runs).map(renderPart)}
               .{health === 'overdue' && task.state === 'paused' ? ' The task is paused.' : ''}
             </p>
           )}
-          {isUnknown && (
+          {isLatestFailureUnknown(runs) && (
             <p>
               {UNKNOWN_OUTCOME_ADVICE} <a href={failuresUrl({ task: task.id })}>Resolve the run</a>
             </p>
@@ -72,11 +71,11 @@ export function TaskStatus({ task, runs }: TaskStatusProps) {
   );
 }
 
-function NeverSentAlert({ task: { id, state, run_count } }: Pick<TaskStatusProps, 'task'>) {
-  if (state !== 'completed' || run_count > 0) return null;
+function NeverSentAlert({ task }: Pick<TaskStatusProps, 'task'>) {
+  if (!wasNeverSent(task)) return null;
   return (
     <Alert kind="warn" title="The task has ended, and was never sent">
-      <a href={runsUrl({ task: id }, 'missed')}>Show its missed runs</a>
+      <a href={runsUrl({ task: task.id }, 'missed')}>Show its missed runs</a>
     </Alert>
   );
 }

@@ -109,7 +109,7 @@ export function explainTask(
         : 'a manual run'
       : `its next due time, ${formatTime(task.next_at)}`;
   if (task.health_cause == null) return explain(`The task waits for ${next}.`);
-  const parts = describeHealthCause(task.health_cause);
+  const parts = describeHealthCause(task.health_cause, runs);
   const cause = parts.map((part) => (typeof part === 'string' ? part : part.label)).join('');
   const links = parts.flatMap((part) => (typeof part === 'string' ? [] : linkTo(part.kind, part.label)));
   if (task.health === 'blocked') return explain(`The task is blocked because ${cause}.`, links);
@@ -257,9 +257,12 @@ export function describeAttemptResult(attempt: Attempt, target: string | null): 
 }
 
 function describeOutcome(attempt: Attempt, target: string | null): string {
-  const { result, node_id, withheld_reason = null } = attempt;
+  const { result, error, node_id, withheld_reason = null } = attempt;
   if (result === 'open') return `is claimed by ${node_id}, and has no recorded result`;
-  if (result === 'lost') return `ended without a result from ${node_id}`;
+  if (result === 'lost')
+    return error === null
+      ? `ended without a result from ${node_id}`
+      : `has an unknown outcome (${describeAttemptError(error)})`;
   if (result === 'withheld')
     return `was ${describeDeferral(attempt) ?? `not sent (${describeWithheld(withheld_reason)})`}`;
   const detail = describeAttemptResult(attempt, target);

@@ -1,6 +1,6 @@
 import type { CauseKind } from '../../../tasks/health/health-states.ts';
 import type { TaskWithRuns } from '../../api/responses.ts';
-import { StateBadge } from '../../components/badge.tsx';
+import { TaskStateBadge } from '../../components/badge.tsx';
 import { HealthBadge } from '../../components/health-badge.tsx';
 import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../../components/names.ts';
 import { type Column, Table } from '../../components/table.tsx';
@@ -79,7 +79,7 @@ const columnsOf = ({ tasks, filter, selection, menuOf }: TaskTableProps): readon
     cell: (task) => (
       <span class="health-cell">
         {task.health === 'healthy' && task.finished_at !== null ? (
-          <StateBadge state={task.job_state ?? task.state} />
+          <TaskStateBadge task={task} />
         ) : (
           <HealthBadge health={task.health} />
         )}
@@ -153,6 +153,7 @@ function HealthCause({ task }: { readonly task: TaskWithRuns }) {
   // A run that is still being retried, or that was stopped, has not failed.
   const lastEnded = runs.find(({ ended_at }) => ended_at !== null);
   if (kind === 'failed_runs' && (lastEnded === undefined || !countsAsFailed(lastEnded))) label = 'attempt failed';
+  if (kind === 'failed_runs' && runs[0]?.state === 'unknown') label = 'outcome unknown';
   if (name === null) return <>{kind === 'limit' ? 'group concurrency' : label}</>;
   if (kind === 'scheduling_paused') return <a href="#/jobs">job type paused</a>;
   return kind === 'limit' ? <a href={limitUrl(name)}>{`${label} ${name}`}</a> : <a href={targetUrl(name)}>{label}</a>;
