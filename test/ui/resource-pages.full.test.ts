@@ -141,6 +141,10 @@ describe('the resource pages in a browser', () => {
     await row(page, 'Tasks', 'Export').waitFor();
     await row(page, 'Queues', 'warehouse-db').waitFor();
     assert.doesNotMatch(await page.getByRole('main').innerText(), /Vacuum|reports|Set concurrency|Inspect/);
+    const byKey = page.waitForResponse(/[?&]key=Export/);
+    await page.keyboard.press('Control+k');
+    await page.getByRole('dialog').getByRole('combobox').fill('Export');
+    assert.equal((await byKey).status(), 200);
 
     const tagged = await signIn(t, '#/targets', await create({ name: 'tagged', role: 'viewer', tags: ['reports'] }));
     await tagged.getByText('This page is not available with your token').waitFor();

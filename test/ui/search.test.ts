@@ -39,7 +39,13 @@ async function search(text: string, responses: Readonly<Record<string, unknown>>
   const onResults = (results: SearchResults): void => {
     last = results;
   };
-  const problem = await searchTasksAndRuns({ client, text, signal: new AbortController().signal, onResults });
+  const problem = await searchTasksAndRuns({
+    client,
+    listPath: 'v1/tasks',
+    text,
+    signal: new AbortController().signal,
+    onResults,
+  });
   return { titles: last.results.map(({ title }) => title), isTruncated: last.isTruncated, problem, requests };
 }
 
@@ -90,7 +96,13 @@ test('aborting a search aborts all of its requests, and reports no results', asy
   const client = createApiClient({ base: 'http://node/', token: () => null, onUnauthorized: () => {}, fetch });
   const controller = new AbortController();
   const onResults = (): void => assert.fail('an aborted search reported results');
-  const searched = searchTasksAndRuns({ client, text: 'billing', signal: controller.signal, onResults });
+  const searched = searchTasksAndRuns({
+    client,
+    listPath: 'v1/tasks',
+    text: 'billing',
+    signal: controller.signal,
+    onResults,
+  });
   controller.abort();
   assert.deepEqual(new Set(signals.map(({ aborted }) => aborted)), new Set([true]));
   assert.equal(await searched, null);

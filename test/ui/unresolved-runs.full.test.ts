@@ -183,14 +183,14 @@ test('no page calls an unknown run failed, or blames a node for a connection tha
   }
 });
 
-test('an unknown run of a task with jitter is sent again once', async (t) => {
+test('an unknown run of a task with jitter is sent again once, from its own page', async (t) => {
   const node = await startNode(t);
-  await node.put('sync', { delivery: 'at_most_once', schedule: '0 * * * *', jitter: '10m' });
+  const { task } = await node.put('sync', { delivery: 'at_most_once', schedule: '0 * * * *', jitter: '10m' });
   node.target.respond = () => 'close';
   await node.clock.advance('2027-01-01T01:30:00Z');
   node.target.respond = () => 204;
   const before = await node.listCalls();
-  const page = await node.open('#/failed');
+  const page = await node.open(`#/tasks/${task.id}/runs/1`);
   await press(page, /^Send again: /);
   await press(page, 'Send again');
   await page.getByRole('dialog').waitFor({ state: 'detached' });

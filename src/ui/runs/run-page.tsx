@@ -2,6 +2,7 @@ import { ChartNoAxesGantt, Reply, Workflow } from 'lucide-preact';
 import { useEffect, useState } from 'preact/hooks';
 import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
+import type { LabelledTask } from '../../tasks/task-label.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
 import { type Execution, parseRunResponse, parseTaskResponse, type RunWithBody } from '../api/responses.ts';
@@ -33,6 +34,7 @@ import { describeOpenAttempt, useSender } from './open-attempt.ts';
 import { describeRunStart } from './run-delays.ts';
 import { RunRequests } from './run-requests.tsx';
 import { RunWaterfall, WithResourceLinks } from './run-waterfall.tsx';
+import { ResolveButton } from './unknown-runs.tsx';
 import { UpstreamRuns } from './upstream-runs.tsx';
 import { awaitsUpstream } from './upstream-wait.ts';
 
@@ -117,7 +119,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
           </>
         }
       >
-        <RunActions client={client} execution={execution} onDone={reload} />
+        <RunActions client={client} task={task.value} execution={execution} onDone={reload} />
       </PageHeader>
       <ProblemAlert problem={problem} />
       {isOpen && isSchedulingPaused ? <SchedulingPausedAlert /> : null}
@@ -153,11 +155,12 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
 
 interface RunActionsProps {
   readonly client: ApiClient;
+  readonly task: LabelledTask;
   readonly execution: Execution;
   readonly onDone: () => void;
 }
 
-function RunActions({ client, execution, onDone }: RunActionsProps) {
+function RunActions({ client, task, execution, onDone }: RunActionsProps) {
   const { task_id, run } = execution;
   const [isDiscarding, setDiscarding] = useState(false);
   const [isStopping, setStopping] = useState(false);
@@ -166,6 +169,7 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
   const isEditor = useHasRole('editor');
   // The usual repair is to retry the upstream run, so forcing this one is not the main action.
   const isForced = awaitsUpstream(execution);
+  const showTask = (): void => location.replace(`#/tasks/${task_id}`);
   const act = async (action: 'retry' | 'discard' | 'cancel'): Promise<void> => {
     setDiscarding(false);
     setStopping(false);
@@ -174,7 +178,7 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
     const result = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/${action}`);
     setProblem(result.ok ? null : result.problem);
     setBusy(false);
-    if (result.ok && action === 'discard') location.replace(`#/tasks/${task_id}`);
+    if (result.ok && action === 'discard') showTask();
     else onDone();
   };
   return (
@@ -184,6 +188,9 @@ function RunActions({ client, execution, onDone }: RunActionsProps) {
           <Button {...(!isForced && { kind: 'main' })} disabled={busy} onClick={() => void act('retry')}>
             {isForced ? 'Run without waiting' : 'Retry'}
           </Button>
+        ) : null}
+        {isEditor && execution.state === 'unknown' ? (
+          <ResolveButton client={client} run={{ ...execution, task }} action="Send again" onDone={showTask} />
         ) : null}
         {isEditor && isDiscardable(execution) ? (
           <Button disabled={busy} onClick={() => setDiscarding(true)}>

@@ -1,9 +1,10 @@
 import { CircleHelp } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { UNKNOWN_OUTCOME_ADVICE } from '../../tasks/runs/failure-reason.ts';
+import type { LabelledTask } from '../../tasks/task-label.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { BackfillResponse, ListedExecution, ResponseOf } from '../api/responses.ts';
+import type { BackfillResponse, Execution, ListedExecution, ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { Alert, ProblemAlert } from '../components/alert.tsx';
 import { Button } from '../components/button.tsx';
@@ -38,18 +39,6 @@ export function UnknownRuns({ page, filter }: Pick<RunListProps, 'page' | 'filte
   const { runs, hasMore, reload } = useUnknownRuns(page, filter);
   const isEditor = useHasRole('editor');
   if (runs.length === 0) return null;
-  const renderAction = (action: Action, run: ListedExecution) => (
-    <Button
-      label={`${action}: ${describeRun(run)}`}
-      onClick={() =>
-        openDialog((close) => (
-          <ResolveDialog client={page.client} run={run} action={action} onDone={reload} onClose={close} />
-        ))
-      }
-    >
-      {action}
-    </Button>
-  );
   const columns: readonly Column<ListedExecution>[] = [
     TASK_COLUMN,
     { title: 'Run', cell: (run) => <RunLink run={run} /> },
@@ -59,9 +48,8 @@ export function UnknownRuns({ page, filter }: Pick<RunListProps, 'page' | 'filte
       cell: (run) =>
         isEditor && (
           <div class="buttons row-actions">
-            {/* A manual run has no due time that a backfill could repeat. */}
-            {run.trigger === 'manual' ? null : renderAction('Send again', run)}
-            {renderAction('Discard', run)}
+            <ResolveButton client={page.client} run={run} action="Send again" onDone={reload} />
+            <ResolveButton client={page.client} run={run} action="Discard" onDone={reload} />
           </div>
         ),
     },
@@ -81,24 +69,38 @@ export function UnknownRuns({ page, filter }: Pick<RunListProps, 'page' | 'filte
   );
 }
 
-const describeRun = ({ run, task }: ListedExecution): string => `run ${run} of ${isolateBidi(formatTaskLabel(task))}`;
+type UnknownRun = Execution & { readonly task: LabelledTask };
+
+const describeRun = ({ run, task }: UnknownRun): string => `run ${run} of ${isolateBidi(formatTaskLabel(task))}`;
 
 const EFFECTS = {
   'Send again': 'If the target has done the work, it does it twice. A new run for the same due time replaces this one.',
-  Discard: 'The run is deleted, and not sent again. This cannot be undone.',
+  Discard:
+    'The run is deleted, and not sent again. Its time still counts as failed in reports and for dependent tasks.',
 };
 type Action = keyof typeof EFFECTS;
 
-interface ResolveDialogProps {
+interface ResolveProps {
   readonly client: ApiClient;
-  readonly run: ListedExecution;
+  readonly run: UnknownRun;
   readonly action: Action;
   readonly onDone: () => void;
-  readonly onClose: () => void;
+}
+
+export function ResolveButton(props: ResolveProps) {
+  const { run, action } = props;
+  // A manual run has no due time that a backfill could repeat.
+  if (action === 'Send again' && run.trigger === 'manual') return null;
+  const open = (): void => openDialog((close) => <ResolveDialog {...props} onClose={close} />);
+  return (
+    <Button label={`${action}: ${describeRun(run)}`} onClick={open}>
+      {action}
+    </Button>
+  );
 }
 
 /** Resolves to the reason why nothing was sent, or to null. */
-async function sendAgain(client: ApiClient, run: ListedExecution): Promise<RequestProblem | string | null> {
+async function sendAgain(client: ApiClient, run: Execution): Promise<RequestProblem | string | null> {
   const path = `v1/tasks/${run.task_id}`;
   // A backfill from elsewhere leaves the unknown run in the list.
   const runs = await client.get<ResponseOf<'listExecutions'>>(`${path}/executions`, { limit: LATER_RUNS_MAX });
@@ -112,7 +114,7 @@ async function sendAgain(client: ApiClient, run: ListedExecution): Promise<Reque
   return sent.value.done > 0 ? null : 'This time is already queued, or the schedule no longer has it.';
 }
 
-function ResolveDialog({ client, run, action, onDone, onClose }: ResolveDialogProps) {
+function ResolveDialog({ client, run, action, onDone, onClose }: ResolveProps & { readonly onClose: () => void }) {
   const [isAsking, setAsking] = useState(true);
   const [problem, setProblem] = useState<RequestProblem | string | null>(null);
   const resolve = async (): Promise<void> => {

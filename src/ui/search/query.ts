@@ -18,6 +18,8 @@ const FILTER_CHARS_MAX = { key: 200, name: 200, tag: 64, search: 300, payload: 3
 
 interface SearchOptions {
   readonly client: Pick<ApiClient, 'get'>;
+  /** A token of a namespace can look up a key only under the path of that namespace. */
+  readonly listPath: string;
   readonly text: string;
   readonly signal: AbortSignal;
   /** Called after each response, because a URL or key substring takes longer to find than a name. */
@@ -33,6 +35,7 @@ export interface SearchResults {
 /** Runs all lookups for a search text. Resolves to the first error, or to null. */
 export async function searchTasksAndRuns({
   client,
+  listPath,
   text,
   signal,
   onResults,
@@ -49,7 +52,7 @@ export async function searchTasksAndRuns({
     ...Object.entries(FILTER_CHARS_MAX)
       .filter(([, charsMax]) => text.length <= charsMax)
       .map(([filter]) =>
-        get<ResponseOf<'listTasks'>>('v1/tasks', { [filter]: text, order: 'newest', limit: RESULTS_MAX }).then(
+        get<ResponseOf<'listTasks'>>(listPath, { [filter]: text, order: 'newest', limit: RESULTS_MAX }).then(
           mapResult(({ items, next_cursor }) => ({
             results: items.map(toTaskResult),
             isTruncated: next_cursor !== null,

@@ -7,8 +7,9 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { Dialog } from '../components/dialog.tsx';
 import { areShortcutsOn, isTyping } from '../components/keyboard-help.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
+import { scopePath } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
-import { useRole } from '../components/permission.tsx';
+import { useRole, useUser } from '../components/permission.tsx';
 import type { PageContext } from '../page.ts';
 import { registerSearchOpener } from './open-search.ts';
 import { type SearchResults, searchTasksAndRuns } from './query.ts';
@@ -171,6 +172,7 @@ const EMPTY_STATE: SearchState = { results: [], isTruncated: false, isBusy: fals
 
 function useSearchResults({ client }: PageContext, text: string): SearchState {
   const [state, setState] = useState({ ...EMPTY_STATE, text: '' });
+  const listPath = scopePath(useUser()?.namespace ?? '', 'v1/tasks');
   useEffect(() => {
     if (text === '') {
       setState({ ...EMPTY_STATE, text });
@@ -180,13 +182,13 @@ function useSearchResults({ client }: PageContext, text: string): SearchState {
     const { signal } = controller;
     const timer = setTimeout(async () => {
       const onResults = (partial: SearchResults): void => setState({ ...partial, text, isBusy: true, problem: null });
-      const problem = await searchTasksAndRuns({ client, text, signal, onResults });
+      const problem = await searchTasksAndRuns({ client, listPath, text, signal, onResults });
       if (!signal.aborted) setState((before) => ({ ...before, text, isBusy: false, problem }));
     }, DEBOUNCE_MS);
     return () => {
       clearTimeout(timer);
       controller.abort();
     };
-  }, [client, text]);
+  }, [client, listPath, text]);
   return { ...state, isBusy: state.isBusy || state.text !== text };
 }
