@@ -34,6 +34,12 @@ export const EXIT_CODES = {
 
 export type ExitCode = (typeof EXIT_CODES)[keyof typeof EXIT_CODES];
 
+/** Prints why a command fails, and returns its exit code. The caller escapes any untrusted text. */
+export function printError(terminal: Terminal, code: ExitCode, message: string): ExitCode {
+  terminal.err(`xcron: ${message}`);
+  return code;
+}
+
 export const EXIT_CODES_HELP = `Exit codes:
   0 success · 1 rejected · 2 usage or configuration · 3 no node or no leader
   4 outcome unknown · 5 missing runs or incidents · 70 invariant violated · 74 storage error`;

@@ -5,7 +5,7 @@ import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { parseSchedule } from '../../schedule/parse.ts';
 import { hasMask } from '../../tasks/notifications/masked-definition.ts';
 import { INHERITED_SCHEDULE } from '../../tasks/upstream/upstream.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { openClient, printFailure } from '../client/server-options.ts';
 import { adaptBodyToFormat, type ExportOptions, formatTaskFile, reportMaskedTask, toExportedTask } from './export.ts';
@@ -34,8 +34,7 @@ export async function exportInstallation(options: ExportOptions, context: Comman
   const masked = settings.json.health_checks?.find(({ health_check: url = '' }) => hasMask(url));
   if (masked !== undefined) {
     const cause = escapeControlCharacters(`the health check of ${masked.url ?? ''} is masked for your token`);
-    terminal.err(`xcron: ${cause}: export with the role editor`);
-    return EXIT_CODES.refused;
+    return printError(terminal, EXIT_CODES.refused, `${cause}: export with the role editor`);
   }
   const warnings: string[] = [];
   if (settings.json.scheduling_paused)

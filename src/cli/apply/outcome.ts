@@ -1,8 +1,8 @@
 import { formatTable } from '../../lib/text/table.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { EXIT_CODES, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { printRestoreHint } from '../client/restore-hint.ts';
-import { formatNamespaceFlag } from '../client/server-options.ts';
+import { formatNamespaceFlag, type OutputOptions } from '../client/server-options.ts';
 import { formatSetTag } from '../client/sets.ts';
 import { printDroppedRuns } from '../client/write-effects.ts';
 import { formatNameList, type Terminal } from '../terminal.ts';
@@ -44,10 +44,6 @@ export interface ApplyOutcome {
   readonly droppedRuns: readonly NonNullable<TaskApplyResult['droppedRuns']>[];
 }
 
-interface OutputOptions {
-  readonly json?: true;
-}
-
 const PRINTED_LINES_MAX = 1_000;
 
 export function printApplyErrors(
@@ -59,8 +55,7 @@ export function printApplyErrors(
   if (json === true) terminal.out(JSON.stringify({ refused: problems, message: outcome }));
   for (const problem of problems.slice(0, PRINTED_LINES_MAX)) terminal.err(problem);
   if (problems.length > PRINTED_LINES_MAX) terminal.err(`… and ${problems.length - PRINTED_LINES_MAX} more`);
-  terminal.err(`xcron: ${outcome}`);
-  return EXIT_CODES.refused;
+  return printError(terminal, EXIT_CODES.refused, outcome);
 }
 
 export function printApplyOutcome(outcome: ApplyOutcome, { json }: OutputOptions, terminal: Terminal): void {

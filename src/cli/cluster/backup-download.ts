@@ -5,7 +5,7 @@ import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { writeSparseFile } from '../../node/recovery/disk-access.ts';
-import { EXIT_CODES, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { type ApiClient, STATE_COPY_TIMEOUT_MS, type StreamKind } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';
 import { showElapsed, type Terminal } from '../terminal.ts';
@@ -26,10 +26,7 @@ export async function downloadBackup(
   { output, json }: { readonly output: string; readonly json?: true },
   terminal: Terminal,
 ): Promise<ExitCode> {
-  const fail = (code: ExitCode, message: string): ExitCode => {
-    terminal.err(`xcron: ${escapeControlCharacters(message)}`);
-    return code;
-  };
+  const fail = (code: ExitCode, message: string) => printError(terminal, code, escapeControlCharacters(message));
   const file = output === '-' ? null : resolve(output);
   if (file === null && (json === true || process.stdout.isTTY))
     return fail(EXIT_CODES.usage, '--output - writes a binary file: redirect standard output, and omit --json');

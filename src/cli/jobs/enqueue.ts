@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { GROUP_CONCURRENCY_MAX } from '../../tasks/limits.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
 import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { toJobFilter } from '../tasks/filter-options.ts';
@@ -40,10 +40,7 @@ export async function enqueueJob(job: string, options: EnqueueOptions, context: 
   });
   if (!response.ok) return printFailure(terminal, response);
   const { id, run = 0, error } = response.json.items?.[0] ?? {};
-  if (id === undefined) {
-    terminal.err(`xcron: ${escapeControlCharacters(error?.detail ?? '')}`);
-    return EXIT_CODES.refused;
-  }
+  if (id === undefined) return printError(terminal, EXIT_CODES.refused, escapeControlCharacters(error?.detail ?? ''));
   if (url !== undefined)
     terminal.err(
       'xcron: with --url, the job gets the default settings. To use its definition, give that the schedule @manual, and use "xcron task run"',

@@ -329,7 +329,7 @@ function checkTimeZones(environment: CommandContext['environment']): CheckResult
   return checkResult('time zones', isOld ? 'warning' : 'ok', isOld ? `${message}: ${UPDATE_TZDATA_HINT}` : message);
 }
 
-/** Earlier versions of `xcron cluster init` wrote `0.0.0.0` for every name. */
+/** Other machines cannot reach an API on `0.0.0.0` if its name has only IPv6 addresses. */
 async function checkAddressFamily({
   httpHost,
   httpUrl,

@@ -11,7 +11,7 @@ import { writeSparseFile } from '../../node/recovery/disk-access.ts';
 import { BACKUP_CLOCK_SKEW_MS_MAX } from '../../node/recovery/limits.ts';
 import { createTempDir } from '../../node/recovery/offline-commands.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
 
 type BucketSettings = Partial<Pick<SettingValues, 'backupS3Endpoint' | 'backupS3Region' | 'backupS3Addressing'>>;
@@ -29,10 +29,8 @@ export async function withRestoreSource(
   { terminal, environment }: CommandContext,
   restore: (file: string, candidates?: readonly StoredBackup[]) => Promise<ExitCode>,
 ): Promise<ExitCode> {
-  const fail = (code: ExitCode, message: string): ExitCode => {
-    terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(message)}`);
-    return code;
-  };
+  const fail = (code: ExitCode, message: string): ExitCode =>
+    printError(terminal, code, `nothing was changed: ${escapeControlCharacters(message)}`);
   const location = parseBackupLocation(source);
   if (location === null)
     return fail(EXIT_CODES.usage, 'the backup must be a path, or a URL such as s3://backups/xcron');

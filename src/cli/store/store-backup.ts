@@ -20,11 +20,7 @@ import { readStoreSettings, type StoreFlags } from './store-settings.ts';
  * quorum.
  */
 
-export async function runBackup(
-  file: string,
-  { dataDir }: { readonly dataDir: string },
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runBackup(dataDir: string, terminal: Terminal, file: string): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
     const result = await backupStore(dataDir, file, Date.now(), (text) => {
       if (terminal.errIsTty) terminal.err(text);
@@ -122,12 +118,9 @@ async function restoreFile(
   return EXIT_CODES.done;
 }
 
-export async function runForceNewCluster(
-  { dataDir, iKnowThisLosesQuorum }: { readonly dataDir: string; readonly iKnowThisLosesQuorum?: true },
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runForceNewCluster(dataDir: string, terminal: Terminal, isConfirmed: boolean): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, () => {
-    const result = forceNewCluster(dataDir, iKnowThisLosesQuorum === true);
+    const result = forceNewCluster(dataDir, isConfirmed);
     if (result.ok) {
       terminal.out(
         `${escapeControlCharacters(resolve(dataDir))}: node ${result.value.identity.nodeId}, only voter of the new cluster ${result.value.identity.clusterId}.`,

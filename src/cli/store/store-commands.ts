@@ -1,8 +1,11 @@
 import { type Command, Option } from 'commander';
-import { SETTINGS, toEnvVarName } from '../../server/config/settings.ts';
+import { SETTINGS, type SettingName, toCliFlag, toEnvVarName } from '../../server/config/settings.ts';
 import type { ActionRunner } from '../action.ts';
 import type { RestoreFlags } from './store-backup.ts';
 import type { StoreAction, StoreFlags } from './store-settings.ts';
+
+const loadMaintenance = () => import('./store-maintenance.ts');
+const loadBackup = () => import('./store-backup.ts');
 
 export function addStoreCommands(program: Command, run: ActionRunner): void {
   const store = program.command('store').description('check, back up and repair the data directory of a stopped node');
@@ -11,6 +14,8 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     '--config <FILE>',
     'configuration file of the node (default: ./xcron.toml, if there is one)',
   );
+  const addSubcommand = (name: string, description: string, parent = store): Command =>
+    parent.command(name).description(description).addOption(directory).addOption(config);
   const runOnStore = (flags: StoreFlags, action: StoreAction): Promise<void> =>
     run(async (context) => (await import('./store-settings.ts')).withDataDir(flags, context, action));
   store
@@ -20,65 +25,42 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .addOption(config)
     .option('--json', 'print the report as JSON')
     .action((options: StoreFlags & { readonly json?: true }) =>
-      runOnStore(options, async (dataDir, context) =>
-        (await import('./store-maintenance.ts')).runStoreCheck({ ...options, dataDir }, context),
+      runOnStore(options, async (dataDir, terminal) =>
+        (await loadMaintenance()).runStoreCheck(dataDir, terminal, options.json === true),
       ),
     );
-  store
-    .command('truncate')
-    .description('truncate a corrupt log before the corruption; everything after it is lost')
-    .addOption(directory)
-    .addOption(config)
+  addSubcommand('truncate', 'truncate a corrupt log before the corruption; everything after it is lost')
     .option('--accept-loss', 'confirm that entries may be lost; without it, nothing is changed')
     .action((options: StoreFlags & { readonly acceptLoss?: true }) =>
-      runOnStore(options, async (dataDir, context) =>
-        (await import('./store-maintenance.ts')).runTruncate({ ...options, dataDir }, context),
+      runOnStore(options, async (dataDir, terminal) =>
+        (await loadMaintenance()).runTruncate(dataDir, terminal, options.acceptLoss === true),
       ),
     );
-  store
-    .command('rebuild')
-    .description('move a corrupt state file aside; the next start rebuilds it from the log')
-    .addOption(directory)
-    .addOption(config)
-    .action((options: StoreFlags) =>
-      runOnStore(options, async (dataDir, context) =>
-        (await import('./store-maintenance.ts')).runRebuild({ ...options, dataDir }, context),
-      ),
-    );
-  store
-    .command('defrag')
-    .description('shrink the state file by the space that deleted and converted runs have freed')
-    .addOption(directory)
-    .addOption(config)
+  addSubcommand('rebuild', 'move a corrupt state file aside; the next start rebuilds it from the log').action(
+    (options: StoreFlags) =>
+      runOnStore(options, async (dataDir, terminal) => (await loadMaintenance()).runRebuild(dataDir, terminal)),
+  );
+  addSubcommand('defrag', 'shrink the state file by the space that deleted and converted runs have freed')
     .option('--disk-full', 'first verify the state, and delete the snapshot and the log entries that it contains')
     .action((options: StoreFlags & { readonly diskFull?: true }) =>
-      runOnStore(options, async (dataDir, context) =>
-        (await import('./store-maintenance.ts')).runDefrag({ ...options, dataDir }, context),
+      runOnStore(options, async (dataDir, terminal) =>
+        (await loadMaintenance()).runDefrag(dataDir, terminal, options.diskFull === true),
       ),
     );
-  store
-    .command('backup')
-    .description('write the state, the members and the cluster id to one file with checksums')
+  addSubcommand('backup', 'write the state, the members and the cluster id to one file with checksums')
     .argument('<FILE>', 'a new file')
-    .addOption(directory)
-    .addOption(config)
     .action((file: string, options: StoreFlags) =>
-      runOnStore(options, async (dataDir, context) =>
-        (await import('./store-backup.ts')).runBackup(file, { ...options, dataDir }, context),
-      ),
+      runOnStore(options, async (dataDir, terminal) => (await loadBackup()).runBackup(dataDir, terminal, file)),
     );
-  store
-    .command('rescue')
-    .description(
-      'save every intact task from a corrupt data directory, and list the others; does not modify the directory',
-    )
+  addSubcommand(
+    'rescue',
+    'save every intact task from a corrupt data directory, and list the others; does not modify the directory',
+  )
     .argument('<FILE>', 'a new file outside of the directory, for "xcron store restore"')
-    .addOption(directory)
-    .addOption(config)
     .option('--backup <PATH>', 'save the tasks of this corrupt backup instead')
     .action((file: string, options: StoreFlags & { readonly backup?: string }) =>
-      runOnStore(options.backup ? { dataDir: options.backup } : options, async (dataDir, context) =>
-        (await import('./store-rescue.ts')).runRescue(file, { ...options, dataDir }, context),
+      runOnStore(options.backup ? { dataDir: options.backup } : options, async (dataDir, terminal) =>
+        (await import('./store-rescue.ts')).runRescue(options.backup ?? dataDir, terminal, file),
       ),
     );
   store
@@ -93,41 +75,29 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .option('--node-id <ID>', `name of the node (default: from its settings, or ${SETTINGS.nodeId.fallback})`)
     .option('--paused', 'send no callbacks until "xcron cluster resume", to test a restore')
     .option('--nothing-ran-since-backup', 'for a planned move: overdue at_most_once runs are sent')
-    .addOption(
-      new Option('--backup-s3-endpoint <URL>', SETTINGS.backupS3Endpoint.help).env(toEnvVarName('backupS3Endpoint')),
-    )
-    .addOption(
-      new Option('--backup-s3-region <REGION>', SETTINGS.backupS3Region.help).env(toEnvVarName('backupS3Region')),
-    )
-    .addOption(
-      new Option('--backup-s3-addressing <NAME>', SETTINGS.backupS3Addressing.help).env(
-        toEnvVarName('backupS3Addressing'),
-      ),
-    )
+    .addOption(bucketOption('backupS3Endpoint', 'URL'))
+    .addOption(bucketOption('backupS3Region', 'REGION'))
+    .addOption(bucketOption('backupS3Addressing', 'NAME'))
     .action((file: string, options: RestoreFlags) =>
-      run(async (context) => (await import('./store-backup.ts')).runRestore(file, options, context)),
+      run(async (context) => (await loadBackup()).runRestore(file, options, context)),
     );
-  store
-    .command('force-new-cluster')
-    .description('make this node the only voter of a new cluster; changes that never reached it are lost')
-    .addOption(directory)
-    .addOption(config)
+  addSubcommand(
+    'force-new-cluster',
+    'make this node the only voter of a new cluster; changes that never reached it are lost',
+  )
     .option('--i-know-this-loses-quorum', 'confirm that changes committed by a quorum of the old voters may be lost')
     .action((options: StoreFlags & { readonly iKnowThisLosesQuorum?: true }) =>
-      runOnStore(options, async (dataDir, context) =>
-        (await import('./store-backup.ts')).runForceNewCluster({ ...options, dataDir }, context),
+      runOnStore(options, async (dataDir, terminal) =>
+        (await loadBackup()).runForceNewCluster(dataDir, terminal, options.iKnowThisLosesQuorum === true),
       ),
     );
-  program
-    .command('verify-state')
-    .description('rebuild the state from the log and compare it with the state file, by hash')
-    .addOption(directory)
-    .addOption(config)
-    .action((options: StoreFlags) =>
-      runOnStore(options, async (dataDir, context) =>
-        (await import('./store-maintenance.ts')).runVerifyState({ ...options, dataDir }, context),
-      ),
-    );
+  addSubcommand(
+    'verify-state',
+    'rebuild the state from the log and compare it with the state file, by hash',
+    program,
+  ).action((options: StoreFlags) =>
+    runOnStore(options, async (dataDir, terminal) => (await loadMaintenance()).runVerifyState(dataDir, terminal)),
+  );
 }
 
 /** An empty path counts as none, as it does in the variable. */
@@ -135,3 +105,6 @@ const dataDirOption = (description: string): Option =>
   new Option('--data-dir <PATH>', `${description} (default: from its settings, or ${SETTINGS.dataDir.fallback})`).env(
     toEnvVarName('dataDir'),
   );
+
+const bucketOption = (name: SettingName, placeholder: string): Option =>
+  new Option(`${toCliFlag(name)} <${placeholder}>`, SETTINGS[name].help).env(toEnvVarName(name));

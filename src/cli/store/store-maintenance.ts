@@ -17,14 +17,9 @@ import {
   verifyState,
 } from '../../node/recovery/offline-commands.ts';
 import { addDataDirFlag, diagnoseStorageError, formatRescueAdvice } from '../../server/storage-failure.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { printStorageDiagnosis } from '../serve/print-problems.ts';
 import type { Terminal } from '../terminal.ts';
-
-interface TruncateFlags {
-  readonly dataDir: string;
-  readonly acceptLoss?: true;
-}
 
 const STARTABLE_REPORT_KINDS: readonly StoreReport['kind'][] = ['whole', 'absent', 'unfinished-install'];
 
@@ -32,10 +27,7 @@ const STARTABLE_REPORT_KINDS: readonly StoreReport['kind'][] = ['whole', 'absent
  * `xcron store check`. The exit code is 0 if the log is intact or does not exist yet, 2 if the directory does not
  * exist, and 74 if a node would refuse to start.
  */
-export async function runStoreCheck(
-  { dataDir, json }: { readonly dataDir: string; readonly json?: true },
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runStoreCheck(dataDir: string, terminal: Terminal, isJson: boolean): Promise<ExitCode> {
   if (!existsSync(dataDir)) {
     // This is an error, so that a script with a mistyped path does not conclude that the store is healthy.
     terminal.err(
@@ -43,10 +35,10 @@ export async function runStoreCheck(
     );
     return EXIT_CODES.usage;
   }
-  if (statSync(dataDir).isFile()) return checkBackup(dataDir, json === true, terminal);
+  if (statSync(dataDir).isFile()) return checkBackup(dataDir, isJson, terminal);
   return handleStorageErrors(terminal, dataDir, () => {
     const report = checkStore(dataDir);
-    if (json === true) terminal.out(JSON.stringify(toStoreReportJson(report)));
+    if (isJson) terminal.out(JSON.stringify(toStoreReportJson(report)));
     else for (const line of formatStoreReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
     return STARTABLE_REPORT_KINDS.includes(report.kind) ? EXIT_CODES.done : EXIT_CODES.storage;
   });
@@ -66,18 +58,15 @@ function checkBackup(file: string, isJson: boolean, terminal: Terminal): Promise
   });
 }
 
-export async function runTruncate(
-  { dataDir, acceptLoss }: TruncateFlags,
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runTruncate(dataDir: string, terminal: Terminal, acceptLoss: boolean): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, () => {
-    const result = truncateStore(dataDir, { acceptLoss: acceptLoss === true, nowMs: Date.now() });
+    const result = truncateStore(dataDir, { acceptLoss, nowMs: Date.now() });
     if (!result.ok) {
       const { error } = result;
       if (error.code !== 'nothing_to_lose' && error.report !== undefined) {
         for (const line of formatStoreReport(error.report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
       }
-      terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(error.message)}`);
+      printNothingChanged(terminal, error.message);
       if (error.code === 'impossible' && error.report === undefined)
         terminal.err(escapeControlCharacters(formatRescueAdvice(dataDir)));
       return error.code === 'impossible' ? EXIT_CODES.storage : EXIT_CODES.refused;
@@ -99,10 +88,7 @@ export async function runTruncate(
   });
 }
 
-export async function runRebuild(
-  { dataDir }: { readonly dataDir: string },
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runRebuild(dataDir: string, terminal: Terminal): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
     const { from, appliedIndex } = await rebuildState(dataDir);
     const source = from === 'log' ? 'from the first entry of the log' : `from the snapshot at entry ${appliedIndex}`;
@@ -111,10 +97,7 @@ export async function runRebuild(
   });
 }
 
-export async function runDefrag(
-  { dataDir, diskFull }: { readonly dataDir: string; readonly diskFull?: true },
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runDefrag(dataDir: string, terminal: Terminal, diskFull: boolean): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
     const result = await defragmentState(dataDir, diskFull);
     if (!result.ok) return printNothingChanged(terminal, result.error);
@@ -140,10 +123,7 @@ export async function runDefrag(
 }
 
 /** `xcron verify-state`. The exit code is 0 if the rebuilt state matches the stored state, otherwise 74. */
-export async function runVerifyState(
-  { dataDir }: { readonly dataDir: string },
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runVerifyState(dataDir: string, terminal: Terminal): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
     const report = await verifyState(dataDir, (text) => {
       if (terminal.errIsTty) terminal.err(text);
@@ -182,10 +162,8 @@ function formatVerifyReport(report: VerifyReport, dataDir: string): readonly str
   }
 }
 
-export function printNothingChanged(terminal: Terminal, message: string): ExitCode {
-  terminal.err(`xcron: nothing was changed: ${escapeControlCharacters(message)}`);
-  return EXIT_CODES.refused;
-}
+export const printNothingChanged = (terminal: Terminal, message: string): ExitCode =>
+  printError(terminal, EXIT_CODES.refused, `nothing was changed: ${escapeControlCharacters(message)}`);
 
 /**
  * Runs a store command, and prints a diagnosis if it throws a storage error. `dataDir` is the directory that the rescue

@@ -6,26 +6,21 @@ import { type RescueReport, rescueStore } from '../../node/recovery/salvage/resc
 import type { BlockedTask } from '../../node/recovery/salvage/safeguards.ts';
 import type { StateLoss } from '../../node/recovery/salvage/state-losses.ts';
 import type { StateKindName } from '../../tasks/state-kinds.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
+import type { Terminal } from '../terminal.ts';
 import { handleStorageErrors } from './store-maintenance.ts';
 
 /**
  * `xcron store rescue`. The exit code is 0 if everything was saved, 1 if nothing was written, and 74 if tasks or other
  * state are lost or unverified, which are then listed.
  */
-export async function runRescue(
-  file: string,
-  { dataDir, backup }: { readonly dataDir: string; readonly backup?: string },
-  { terminal }: CommandContext,
-): Promise<ExitCode> {
+export async function runRescue(dataDir: string, terminal: Terminal, file: string): Promise<ExitCode> {
   return handleStorageErrors(terminal, undefined, async () => {
-    const result = await rescueStore(backup ?? dataDir, file, Date.now(), (text) => {
+    const result = await rescueStore(dataDir, file, Date.now(), (text) => {
       if (terminal.errIsTty) terminal.err(text);
     });
-    if (!result.ok) {
-      terminal.err(`xcron: nothing was saved: ${escapeControlCharacters(result.error)}`);
-      return EXIT_CODES.refused;
-    }
+    if (!result.ok)
+      return printError(terminal, EXIT_CODES.refused, `nothing was saved: ${escapeControlCharacters(result.error)}`);
     const { tasks, doubtful } = result.value;
     const losses = [...describeTaskLosses(result.value), ...describeStateLosses(result.value)];
     const summary = losses.length === 0 ? 'every row verified' : 'but some data is lost or unverified';

@@ -3,6 +3,7 @@ import { loadSettings } from '../../server/config/configuration.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import { SETTINGS, type SettingName, type SettingValues } from '../../server/config/settings.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import type { Terminal } from '../terminal.ts';
 
 /** The `store` commands read the same settings as `xcron serve`. Otherwise they would work on another directory. */
 
@@ -11,7 +12,7 @@ export interface StoreFlags {
   readonly config?: string;
 }
 
-export type StoreAction = (dataDir: string, context: CommandContext) => Promise<ExitCode>;
+export type StoreAction = (dataDir: string, terminal: Terminal) => Promise<ExitCode>;
 
 /** Returns the settings that are given, or null after printing what is wrong with them. */
 export function readStoreSettings<Name extends SettingName>(
@@ -37,7 +38,7 @@ export function readStoreSettings<Name extends SettingName>(
 
 export async function withDataDir(flags: StoreFlags, context: CommandContext, action: StoreAction): Promise<ExitCode> {
   // A broken configuration file must not prevent the repair of a directory that is named directly.
-  if (flags.dataDir) return action(flags.dataDir, context);
+  if (flags.dataDir) return action(flags.dataDir, context.terminal);
   const settings = readStoreSettings(flags, ['dataDir'], context);
-  return settings === null ? EXIT_CODES.usage : action(settings.dataDir ?? SETTINGS.dataDir.fallback, context);
+  return settings === null ? EXIT_CODES.usage : action(settings.dataDir ?? SETTINGS.dataDir.fallback, context.terminal);
 }

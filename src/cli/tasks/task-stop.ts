@@ -1,6 +1,6 @@
 import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { resolveTask } from '../client/resolve-task.ts';
 import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
 import { printResponse } from '../client/show-response.ts';
@@ -45,10 +45,7 @@ export async function stopRun(
     return printUsageError(terminal, `task ${name} has several unfinished runs: add the number of the run to stop`);
   }
   const run = number ?? runs[0]?.run;
-  if (run === undefined) {
-    terminal.err(`xcron: task ${name} has no unfinished run`);
-    return EXIT_CODES.refused;
-  }
+  if (run === undefined) return printError(terminal, EXIT_CODES.refused, `task ${name} has no unfinished run`);
 
   const path = `${buildTaskPath(taskId)}/executions/${run}/cancel`;
   const response = await client.send({ route: 'cancelExecution', method: 'POST', path });
