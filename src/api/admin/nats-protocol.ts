@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { Compile, type Validator } from 'typebox/compile';
+import { isRecord } from '../../lib/base/is-record.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { CommandId } from '../../tasks/decide/command.ts';
 import type { AdminError, AdminInput, AdminOperation, AdminOutcome } from './operation.ts';
@@ -36,9 +37,8 @@ export function parseAdminRequest(operation: AdminOperation, data: Uint8Array): 
   } catch {
     return malformed('the message is not JSON in UTF-8');
   }
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return malformed('the message is not a JSON object');
-  const { v = PROTOCOL_VERSION, request_id: requestId, ...input } = value as Readonly<Record<string, unknown>>;
+  if (!isRecord(value)) return malformed('the message is not a JSON object');
+  const { v = PROTOCOL_VERSION, request_id: requestId, ...input } = value;
   if (v !== PROTOCOL_VERSION)
     return malformed(`"v" is ${JSON.stringify(v)}; this node supports version ${PROTOCOL_VERSION}`);
   if (requestId !== undefined && !isRequestId(requestId)) {

@@ -9,7 +9,7 @@ const FILES_PER_SLOT = 2;
 
 const filesNeeded = (maxInFlight: number): number => FILES_PER_SLOT * maxInFlight + RESERVED_FILES;
 
-/** The highest `max_in_flight` for a file descriptor limit. Versions without the setting used 512 under any limit. */
+/** The highest `max_in_flight` for a file descriptor limit. Any limit allows the fallback. */
 const supportedInFlight = (filesMax: number): number =>
   Math.max(FALLBACK_MAX_IN_FLIGHT, Math.floor((filesMax - RESERVED_FILES) / FILES_PER_SLOT));
 

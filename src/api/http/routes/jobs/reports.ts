@@ -1,8 +1,9 @@
 import { type Static, Type } from 'typebox';
 import type { Execution } from '../../../../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../../../../tasks/limits.ts';
-import { closedObject } from '../../../admin/schema-builders.ts';
+import { closedObject, nullable } from '../../../admin/schema-builders.ts';
 import { parseBearerToken } from '../../auth/authenticate.ts';
+import { enumSchema } from '../../requests/task-schema.ts';
 import {
   type ApiError,
   apiError,
@@ -18,25 +19,14 @@ import { defineRoute } from '../../route.ts';
 const STATUSES = ['running', 'succeeded', 'failed'] as const;
 
 const reportBody = closedObject({
-  status: Type.Unsafe<(typeof STATUSES)[number]>({
-    type: 'string',
-    enum: [...STATUSES],
-    description:
-      '`running` resets the deadline. `succeeded` ends the run. After `failed`, the run is retried according to the `retry` policy of the task.',
-  }),
-  progress: Type.Optional(
-    Type.Unsafe<number | null>({
-      type: ['number', 'null'],
-      minimum: 0,
-      maximum: 100,
-      description: 'How much is done, in percent.',
-    }),
+  status: enumSchema(
+    STATUSES,
+    '`running` resets the deadline. `succeeded` ends the run. After `failed`, the run is retried according to the `retry` policy of the task.',
   ),
+  progress: Type.Optional(nullable('number', 'How much is done, in percent.', { minimum: 0, maximum: 100 })),
   message: Type.Optional(
-    Type.Unsafe<string | null>({
-      type: ['string', 'null'],
+    nullable('string', 'A human-readable message: the current step, or why the run failed.', {
       maxLength: JOB_MESSAGE_CHARS_MAX,
-      description: 'A human-readable message: the current step, or why the run failed.',
     }),
   ),
 });

@@ -4,6 +4,7 @@ import { hasOpenAttempt } from '../../../../tasks/execution.ts';
 import type { ActorContext, MemberActors } from '../../../../trace/actor-snapshot.ts';
 import { nullable, timestampSchema } from '../../../admin/schema-builders.ts';
 import { findTaskId } from '../../requests/task-lookup.ts';
+import { enumSchema } from '../../requests/task-schema.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
@@ -36,11 +37,7 @@ const actorSchema = Type.Object({
 
 const memberSchema = Type.Object({
   node_id: Type.String({ description: 'The id of the member.' }),
-  status: Type.Unsafe<MemberActors['status']>({
-    type: 'string',
-    enum: ['ok', 'unreachable'],
-    description: '`unreachable`: the member did not respond in time.',
-  }),
+  status: enumSchema(['ok', 'unreachable'], '`unreachable`: the member did not respond in time.'),
   actors: Type.Array(actorSchema, {
     description:
       'The newest actor of each machine that has run in this process. For an unreachable member, this is its last report if it was shutting down, and otherwise empty.',

@@ -5,7 +5,7 @@ import {
   type StatisticsCounts,
   type StatisticsWindow,
 } from '../../../../node/observability/statistics.ts';
-import { closedObject, countSchema, timestampSchema } from '../../../admin/schema-builders.ts';
+import { closedObject, countSchema, nullableObject, timestampSchema } from '../../../admin/schema-builders.ts';
 import { enumSchema } from '../../requests/task-schema.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { defineRoute } from '../../route.ts';
@@ -23,19 +23,15 @@ const counts = {
   unknown: countSchema('At-most-once runs with an unknown outcome.'),
   lost_attempts: countSchema('Attempts that were lost because their node failed.'),
   skips: countSchema('How often the misfire policy skipped due times.'),
-  lateness: Type.Unsafe<Record<'p50_ms' | 'p90_ms' | 'p99_ms' | 'max_ms', number> | null>({
-    type: ['object', 'null'],
-    description:
-      'How late first attempts were sent. The percentiles are rounded up to the limit of a histogram bucket; the maximum is exact. Null if there were no attempts.',
-    properties: {
+  lateness: nullableObject(
+    closedObject({
       p50_ms: milliseconds('The 50th percentile (median) of lateness.'),
       p90_ms: milliseconds('The 90th percentile of lateness.'),
       p99_ms: milliseconds('The 99th percentile of lateness.'),
       max_ms: milliseconds('The maximum lateness.'),
-    },
-    required: ['p50_ms', 'p90_ms', 'p99_ms', 'max_ms'],
-    additionalProperties: false,
-  }),
+    }),
+    'How late first attempts were sent. The percentiles are rounded up to the limit of a histogram bucket; the maximum is exact. Null if there were no attempts.',
+  ),
 };
 
 export const statisticsCountsSchema = closedObject(counts);
