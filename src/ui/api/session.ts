@@ -51,7 +51,7 @@ export function createSession(storage: TokenStorage, channel?: TabChannel): Sess
   const notifyListeners = (): void => {
     for (const listener of listeners) listener();
   };
-  // An older version of the page, or a manual edit, may have stored an invalid token.
+  // A manual edit may have stored an invalid token.
   if (token !== null && !VALID_TOKEN.test(token)) {
     const isGiven = token.trim() !== '';
     token = null;

@@ -13,6 +13,26 @@ interface EventLabel {
 
 const text = (value: unknown): string => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');
 
+/** The events whose label does not depend on their fields. */
+const FIXED_LABELS: Readonly<Record<string, EventLabel>> = {
+  TaskCreated: { label: 'created', tone: 'accent' },
+  TaskUpdated: { label: 'updated', tone: 'accent' },
+  TaskResumed: { label: 'resumed', tone: 'accent' },
+  TaskCancelled: { label: 'cancelled', tone: 'idle' },
+  TaskRemoved: { label: 'deleted after its retention period', tone: 'idle' },
+  RunsReplaced: { label: 'runs for the previous due time will not be retried', tone: 'idle' },
+  DueTimeHurried: { label: 'the waiting run is being sent now', tone: 'accent' },
+  DueTimesSkipped: { label: 'due times did not run', tone: 'warn' },
+  ExecutionsWithdrawn: { label: 'early claims were withdrawn', tone: 'idle' },
+  SuccessMissed: { label: 'no run succeeded before the success deadline', tone: 'bad' },
+  HistoryPruned: { label: 'old runs were deleted', tone: 'idle' },
+  TaskReplanned: { label: 'the next run was recalculated', tone: 'idle' },
+  SchedulingPaused: { label: 'all scheduling was paused', tone: 'warn' },
+  SchedulingResumed: { label: 'all scheduling was resumed', tone: 'accent' },
+  MembersChanged: { label: 'the members changed', tone: 'accent' },
+  gap: { label: 'some events are missing', tone: 'warn' },
+};
+
 /** `response` replaces the status of the event, which for a job is a detail of the worker protocol. */
 export function describeEvent(event: LiveEvent, response = text(event.status)): EventLabel {
   const field = (name: string): string => text(event[name]);
@@ -21,18 +41,8 @@ export function describeEvent(event: LiveEvent, response = text(event.status)): 
   const reason = showsError ? describeFailureReason(field('error')) : response;
   const suffix = reason === '' ? '' : `: ${reason}`;
   switch (event.kind) {
-    case 'TaskCreated':
-      return { label: 'created', tone: 'accent' };
-    case 'TaskUpdated':
-      return { label: 'updated', tone: 'accent' };
     case 'TaskPaused':
       return { label: event.reason === 'gone' ? 'paused: its target returned 410' : 'paused', tone: 'warn' };
-    case 'TaskResumed':
-      return { label: 'resumed', tone: 'accent' };
-    case 'TaskCancelled':
-      return { label: 'cancelled', tone: 'idle' };
-    case 'TaskRemoved':
-      return { label: 'deleted after its retention period', tone: 'idle' };
     case 'ExecutionRequested':
       return { label: `${run} was started manually`, tone: 'accent' };
     case 'ExecutionOpened':
@@ -43,12 +53,6 @@ export function describeEvent(event: LiveEvent, response = text(event.status)): 
         : { label: `the upstream tasks of ${run} were checked`, tone: 'idle' };
     case 'ExecutionRevived':
       return { label: `${run} is being retried`, tone: 'accent' };
-    case 'RunsReplaced':
-      return { label: 'runs for the previous due time will not be retried', tone: 'idle' };
-    case 'DueTimeHurried':
-      return { label: 'the waiting run is being sent now', tone: 'accent' };
-    case 'DueTimesSkipped':
-      return { label: 'due times did not run', tone: 'warn' };
     case 'ExecutionClaimed':
       return { label: `${run} is due and was claimed by ${field('node_id')}`, tone: 'idle' };
     case 'AttemptClaimed':
@@ -73,16 +77,8 @@ export function describeEvent(event: LiveEvent, response = text(event.status)): 
       };
     case 'AttemptWithheld':
       return { label: `attempt ${field('attempt')} of ${run} was not sent, because the task changed`, tone: 'idle' };
-    case 'ExecutionsWithdrawn':
-      return { label: 'early claims were withdrawn', tone: 'idle' };
     case 'RunPutOff':
       return { label: `a missed run is postponed until ${field('until')}, after the excluded days`, tone: 'idle' };
-    case 'SuccessMissed':
-      return { label: 'no run succeeded before the success deadline', tone: 'bad' };
-    case 'HistoryPruned':
-      return { label: 'old runs were deleted', tone: 'idle' };
-    case 'TaskReplanned':
-      return { label: 'the next run was recalculated', tone: 'idle' };
     case 'ClockJumped':
       return { label: `the clock jumped from ${field('from')} to ${field('to')}`, tone: 'warn' };
     case 'NodeStarted':
@@ -113,22 +109,14 @@ export function describeEvent(event: LiveEvent, response = text(event.status)): 
       return { label: `the token ${field('name')} was created`, tone: 'accent' };
     case 'TokenRevoked':
       return { label: `the token ${field('name')} was revoked`, tone: 'accent' };
-    case 'SchedulingPaused':
-      return { label: 'all scheduling was paused', tone: 'warn' };
-    case 'SchedulingResumed':
-      return { label: 'all scheduling was resumed', tone: 'accent' };
     case 'OperationRequested':
       return { label: `requested: ${field('operation').replaceAll('-', ' ')}`, tone: 'idle' };
     case 'OperationEnded':
       return describeOperationEnd(field('operation'), field('outcome'), field('reason'));
     case 'TermStarted':
       return { label: `a leader was elected for term ${field('term')}`, tone: 'accent' };
-    case 'MembersChanged':
-      return { label: 'the members changed', tone: 'accent' };
-    case 'gap':
-      return { label: 'some events are missing', tone: 'warn' };
     default:
-      return { label: event.kind, tone: 'idle' };
+      return FIXED_LABELS[event.kind] ?? { label: event.kind, tone: 'idle' };
   }
 }
 

@@ -28,15 +28,14 @@ export interface TimestampProps {
   readonly at: string | null;
   /** Also shows the exact time below the relative time. */
   readonly full?: boolean;
-  readonly none?: string;
   /** Formats the relative time. */
   readonly format?: typeof formatRelativeTime;
 }
 
 /** Shows a time relative to now, and the exact time in the display time zone. */
-export function Timestamp({ at, full = false, none = '–', format = formatRelativeTime }: TimestampProps) {
+export function Timestamp({ at, full = false, format = formatRelativeTime }: TimestampProps) {
   const nowMs = useNow();
-  if (at === null) return <span class="quiet">{none}</span>;
+  if (at === null) return <span class="quiet">–</span>;
   const atMs = Date.parse(at);
   const exact = formatDateTimeWithZone(atMs);
   if (!full) {
