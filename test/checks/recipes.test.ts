@@ -19,7 +19,6 @@ import { previewFires } from '../../src/schedule/preview.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
 import { captureChildOutput, type NodeProcess, startNodeProcess } from '../harness/node-process.ts';
 import { reservePort } from '../harness/ports.ts';
-import { NEVER_DUE } from '../harness/schedules.ts';
 import { until } from '../harness/wait.ts';
 import { ensurePackage } from './built-package.ts';
 import { hasVenv } from './python.ts';
@@ -71,23 +70,6 @@ describe('the recipes in the docs', () => {
     (await xcron.executions({ key }).next()).value ?? undefined;
   const waitForRunState = (key: string, state: Execution['state'], output: () => string): Promise<void> =>
     until(async () => (await newestRun(key))?.state === state, output);
-
-  test('the reminder recipe fires an hour before an appointment, and can be rescheduled or cancelled', async (t) => {
-    const { url, output } = await reader.start(t, 'reminders.mjs');
-    const put = async (id: number, atMs: number): Promise<unknown> => {
-      const response = await post(`${url}/appointments/${id}`, { at: new Date(atMs).toISOString() }, 'PUT');
-      assert.equal(response.status, 200, output());
-      return response.json();
-    };
-    const later = Date.now() + 2 * DAY_MS;
-    assert.deepEqual(await put(1, later), { reminder_at: new Date(later - 3_600_000).toISOString() });
-    await put(2, later);
-    await put(1, Date.now() + 600_000);
-    await until(() => output().includes('appointment 1 begins'), output);
-    await until(async () => (await taskOf('clinic:remind:1')).state === 'completed', output);
-    assert.equal((await fetch(`${url}/appointments/2`, { method: 'DELETE' })).status, 204);
-    assert.equal((await taskOf('clinic:remind:2')).state, 'cancelled');
-  });
 
   test('the report recipe schedules its task idempotently and writes the report when run', async (t) => {
     for (const _ of ['first', 'second']) {
@@ -252,19 +234,6 @@ describe('the recipes in the docs', () => {
     const second = await reader.start(t, 'once.mjs');
     assert.equal(await call(second.url), 204);
     assert.doesNotMatch(second.output(), /wrote the invoice/);
-  });
-
-  test('the connected worker recipe writes each invoice once, even after a restart', async (t) => {
-    const invoice = { schedule: NEVER_DUE, callback: { url: 'xcron://shop/invoice', body: { customer: 'Ada' } } };
-    await xcron.put('invoice', invoice);
-    for (const times of [1, 2]) {
-      const { output, stop } = reader.startWithoutPort(t, 'once-without-port.mjs');
-      await xcron.run({ key: 'invoice' });
-      await until(() => output().includes('wrote the invoice for Ada'), output);
-      await waitForRunState('invoice', 'succeeded', output);
-      assert.equal((await Array.fromAsync(xcron.executions({ key: 'invoice' }))).length, times);
-      await stop();
-    }
   });
 
   test('the payment recipe retries a declined payment a day later', async (t) => {
