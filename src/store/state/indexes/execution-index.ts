@@ -6,6 +6,7 @@ import {
   INDEX_BACKFILL_STEPS_AT_OPEN,
 } from '../projection-limits.ts';
 import { createRowBatch, type RowBatch } from '../rows/row-batch.ts';
+import { isMarkedComplete, markComplete } from './backfill.ts';
 
 /**
  * The due time of a row in `executions`, in either form. Unlike `json_extract`, this expression does not parse the
@@ -18,9 +19,8 @@ export const SCHEDULED_AT_SQL = `CAST(substr(document,
  * The table `execution_times` orders all executions by due time. It is a table instead of an index, because
  * `CREATE INDEX` would block the first start on the file of an older xcron, for minutes if the file is large.
  *
- * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill,
- * which therefore begins again after a restart or a state transfer. Meanwhile, the runs of all tasks cannot be listed.
- * The backfill temporarily needs about 25 bytes of disk space per run.
+ * A backfill begins again after a restart or a state transfer. Meanwhile, the runs of all tasks cannot be listed. It
+ * temporarily needs about 25 bytes of disk space per run.
  */
 export const EXECUTION_INDEX_MARKER = 'execution_times_index';
 
@@ -29,13 +29,11 @@ const tableSchema = (name: string): string => `CREATE TABLE ${name} (
 ) STRICT, WITHOUT ROWID`;
 
 export const isExecutionIndexComplete = (database: Database.Database): boolean =>
-  database
-    .prepare(`SELECT 1 FROM meta WHERE name = ? AND value = (SELECT value FROM meta WHERE name = 'applied_index')`)
-    .get(EXECUTION_INDEX_MARKER) !== undefined;
+  isMarkedComplete(database, EXECUTION_INDEX_MARKER);
 
 type IndexEntry = [scheduledAtMs: number | bigint, taskId: bigint, run: number | bigint];
 
-/** Maintains `execution_times`, and backfills it if an older xcron has written to the file. */
+/** Maintains and backfills `execution_times`. */
 export class ExecutionIndex {
   readonly #database: Database.Database;
   readonly #sortFile: string;
@@ -49,12 +47,11 @@ export class ExecutionIndex {
     this.#database = database;
     this.#sortFile = `${database.name}-sort`;
     this.removeSortFile();
-    const isComplete = isExecutionIndexComplete(database);
-    if (!isComplete)
+    if (!isExecutionIndexComplete(database))
       database.transaction(() => {
         database.prepare('DELETE FROM meta WHERE name = ?').run(EXECUTION_INDEX_MARKER);
         database.exec(`DROP TABLE IF EXISTS execution_times; ${tableSchema('execution_times')}`);
-        if (database.prepare('SELECT 1 FROM executions').get() === undefined) this.#markComplete();
+        if (database.prepare('SELECT 1 FROM executions').get() === undefined) markComplete(database, EXECUTION_INDEX_MARKER);
       })();
     this.added = createRowBatch(database, 'INSERT OR IGNORE INTO execution_times (scheduled_at, task_id, run)', 3);
     this.#deletes = [this.#prepareDelete('execution_times')];
@@ -93,7 +90,7 @@ export class ExecutionIndex {
     this.#deletes.push(this.#prepareDelete('sort.entries'));
     yield* this.#copyInSteps('executions', ['task_id', 'run'], `${SCHEDULED_AT_SQL}, task_id, run`, 'sort.entries');
     yield* this.#copyInSteps('sort.entries', ['scheduled_at', 'task_id', 'run'], '*', 'execution_times');
-    this.#markComplete();
+    markComplete(database, EXECUTION_INDEX_MARKER);
     this.#deletes.pop();
     database.exec('DETACH sort');
     this.removeSortFile();
@@ -115,12 +112,6 @@ export class ExecutionIndex {
       after = selectLast.get(...after);
       yield;
     }
-  }
-
-  #markComplete(): void {
-    this.#database
-      .prepare(`INSERT INTO meta (name, value) SELECT ?, value FROM meta WHERE name = 'applied_index'`)
-      .run(EXECUTION_INDEX_MARKER);
   }
 
   #prepareDelete(table: string): Database.Statement<IndexEntry> {

@@ -4,12 +4,9 @@ import type { TaskId } from '../../../tasks/task.ts';
 import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from '../projection-limits.ts';
 import { decodeTaskSummary } from '../rows/rows.ts';
 import { selectSummary } from '../rows/task-target.ts';
-import { isTableComplete } from './listed-tasks.ts';
+import { isMarkedComplete, markComplete } from './backfill.ts';
 
-/**
- * This row of `meta` holds the applied index for which `finished_jobs` is complete. The table's own marker does not
- * show that, because xcron 0.5 updates it without adding HTTP tasks.
- */
+/** The table's own marker does not show that `finished_jobs` is complete: a stored table may lack the HTTP tasks. */
 export const FINISHED_JOBS_BACKFILL_MARKER = 'finished_jobs_backfill_index';
 
 /** Maintains and backfills the table `finished_jobs`. It leaves out a task with a failed or unknown run. */
@@ -30,7 +27,7 @@ export class FinishedJobIndex {
          SELECT 1 FROM executions WHERE task_id = CAST(value ->> 0 AS INTEGER) AND state IN ('failed', 'unknown'))`,
     );
     this.#delete = database.prepare('DELETE FROM finished_jobs WHERE id = ?');
-    if (isTableComplete(database, { marker: FINISHED_JOBS_BACKFILL_MARKER })) return;
+    if (isMarkedComplete(database, FINISHED_JOBS_BACKFILL_MARKER)) return;
     database.prepare('DELETE FROM meta WHERE name = ?').run(FINISHED_JOBS_BACKFILL_MARKER);
     const lastId = database.prepare<[], bigint | null>('SELECT max(id) FROM tasks').pluck().safeIntegers().get();
     this.#backfill = { from: 0n, through: lastId ?? 0n };
@@ -63,10 +60,7 @@ export class FinishedJobIndex {
     const next = this.#addStoredTasks(from, through);
     this.writeAdded();
     this.#backfill = next === null ? null : { from: next, through };
-    if (next !== null) return;
-    database
-      .prepare(`INSERT INTO meta (name, value) SELECT ?, value FROM meta WHERE name = 'applied_index'`)
-      .run(FINISHED_JOBS_BACKFILL_MARKER);
+    if (next === null) markComplete(database, FINISHED_JOBS_BACKFILL_MARKER);
   }
 
   /** Returns the id at which the next step starts, or null at the end. */

@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
-import { INDEX_BACKFILL_STEP_CHARS, INDEX_BACKFILL_STEP_ROWS } from '../projection-limits.ts';
 import { IS_ONE_TIME_JOB_SQL, IS_RECURRING_SQL } from '../rows/task-target.ts';
+import { DefinitionIndex, isMarkedComplete } from './backfill.ts';
 
 /**
  * A table of task ids, with which a list finds a few schedules among millions of one-time tasks. The creation of a task
@@ -8,10 +8,7 @@ import { IS_ONE_TIME_JOB_SQL, IS_RECURRING_SQL } from '../rows/task-target.ts';
  */
 export interface TaskIdTable {
   readonly name: string;
-  /**
-   * This row of `meta` holds the applied index for which the table is complete. It is absent during a backfill, and
-   * outdated after an older xcron has written to the file. Until it is complete, lists read the definitions.
-   */
+  /** Until the table is marked as complete, lists read the definitions. */
   readonly marker: string;
   /** Whether a row of `definitions` belongs in the table. */
   readonly condition: string;
@@ -47,41 +44,24 @@ export const FAILED_TASKS: TaskIdTable = {
   insertCondition: mayHaveFailed('value'),
 };
 
-export const isTableComplete = (database: Database.Database, { marker }: Pick<TaskIdTable, 'marker'>): boolean =>
-  database
-    .prepare(`SELECT 1 FROM meta WHERE name = ? AND value = (SELECT value FROM meta WHERE name = 'applied_index')`)
-    .get(marker) !== undefined;
+export const isTableComplete = (database: Database.Database, { marker }: TaskIdTable): boolean =>
+  isMarkedComplete(database, marker);
 
 /** Maintains and backfills a table of task ids. */
-export class ListedTaskIndex {
-  readonly #database: Database.Database;
-  readonly #table: TaskIdTable;
+export class ListedTaskIndex extends DefinitionIndex {
   #added: bigint[] = [];
   readonly #insert: Database.Statement<[string]>;
   readonly #delete: Database.Statement<[bigint]>;
-  /** The backfill goes down from the highest id, so that it never has to catch up with new tasks. */
-  #backfillFrom: bigint | null = null;
 
-  constructor(database: Database.Database, table: TaskIdTable) {
-    const { name, marker, insertCondition = 'true' } = table;
-    this.#table = table;
-    this.#database = database;
-    if (!isTableComplete(database, table)) {
-      database.transaction(() => {
-        database.prepare('DELETE FROM meta WHERE name = ?').run(marker);
-        database.exec(`DROP TABLE IF EXISTS ${name}; CREATE TABLE ${name} (id INTEGER PRIMARY KEY) STRICT`);
-      })();
-      this.#backfillFrom = 2n ** 63n - 1n;
-    }
+  constructor(database: Database.Database, { name, marker, condition, insertCondition = 'true' }: TaskIdTable) {
+    const resetSql = `DROP TABLE IF EXISTS ${name}; CREATE TABLE ${name} (id INTEGER PRIMARY KEY) STRICT`;
+    // A corrupt definition is listed, and is reported when it is read.
+    super(database, marker, `iif(json_valid(definition), ${condition}, 1)`, resetSql);
     this.#insert = database.prepare(
       `INSERT OR IGNORE INTO ${name} (id) SELECT value FROM json_each(?) WHERE ${insertCondition}`,
     );
     this.#delete = database.prepare(`DELETE FROM ${name} WHERE id = ?`);
     this.continueBackfill();
-  }
-
-  get isComplete(): boolean {
-    return this.#backfillFrom === null;
   }
 
   add(id: bigint): void {
@@ -96,43 +76,11 @@ export class ListedTaskIndex {
 
   /** Returns false if the task is known not to have belonged in the table. */
   remove(id: bigint): boolean {
-    return this.#delete.run(id).changes > 0 || this.#backfillFrom !== null;
+    return this.#delete.run(id).changes > 0 || !this.isComplete;
   }
 
-  /** Performs one bounded step. Does nothing during a flush. */
-  continueBackfill(): void {
-    const database = this.#database;
-    if (this.#backfillFrom === null || database.inTransaction) return;
-    const { ids, next } = this.#scanFrom(this.#backfillFrom);
-    database.transaction(() => {
-      for (const id of ids) this.add(id);
-      this.writeAdded();
-      if (next !== null) return;
-      database
-        .prepare(`INSERT INTO meta (name, value) SELECT ?, value FROM meta WHERE name = 'applied_index'`)
-        .run(this.#table.marker);
-    })();
-    this.#backfillFrom = next;
-  }
-
-  /** A corrupt definition is listed, and is reported when it is read. */
-  #scanFrom(from: bigint): { readonly ids: readonly bigint[]; readonly next: bigint | null } {
-    const definitions = this.#database
-      .prepare<[bigint], readonly [id: bigint, length: bigint, belongs: bigint]>(
-        `SELECT id, octet_length(definition), iif(json_valid(definition), ${this.#table.condition}, 1)
-         FROM definitions WHERE id <= ? ORDER BY id DESC`,
-      )
-      .raw()
-      .safeIntegers();
-    const ids: bigint[] = [];
-    let rows = 0;
-    let chars = 0;
-    for (const [id, length, belongs] of definitions.iterate(from)) {
-      if (rows >= INDEX_BACKFILL_STEP_ROWS || chars >= INDEX_BACKFILL_STEP_CHARS) return { ids, next: id };
-      if (belongs === 1n) ids.push(id);
-      rows += 1;
-      chars += Number(length);
-    }
-    return { ids, next: null };
+  protected addStoredTasks(ids: readonly bigint[]): void {
+    for (const id of ids) this.add(id);
+    this.writeAdded();
   }
 }
