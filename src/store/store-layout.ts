@@ -61,8 +61,8 @@ export interface GroupPaths {
   readonly lostTasks: string;
 }
 
-export function groupPaths(directory: string, group = 0): GroupPaths {
-  const groupDirectory = join(directory, `group-${group}`);
+export function groupPaths(directory: string): GroupPaths {
+  const groupDirectory = join(directory, 'group-0');
   const log = join(groupDirectory, 'log.db');
   const guard = join(groupDirectory, 'guard');
   return {

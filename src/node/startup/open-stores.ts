@@ -44,10 +44,10 @@ export interface OpenedStores {
 
 export async function openStores(options: OpenStoresOptions, directory: DataDirectory): Promise<OpenedStores> {
   const clock = options.clock ?? systemClock;
-  removeStaleTempDirs(groupPaths(directory.path, RAFT_GROUP_ID).repairDirPrefix);
+  removeStaleTempDirs(groupPaths(directory.path).repairDirPrefix);
   // An interrupted `store defrag` or `store rebuild` leaves its unfinished copy.
-  rmSync(`${groupPaths(directory.path, RAFT_GROUP_ID).state}.new`, { force: true });
-  finishSnapshotInstall(directory, { group: RAFT_GROUP_ID });
+  rmSync(`${groupPaths(directory.path).state}.new`, { force: true });
+  finishSnapshotInstall(directory);
   const projection = await openState(options, directory, clock);
   try {
     const log = await openLog(options, directory, projection, clock);

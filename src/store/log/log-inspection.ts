@@ -42,7 +42,6 @@ export type LogInspection =
       readonly tail: LogTail;
       /** The oldest row in the file. It is below the base while a compaction is in progress. */
       readonly firstRow: LogIndex;
-      readonly verifiedFrom: LogIndex;
       /** True if the log lost entries and the node has not caught up since. */
       readonly lostTail: boolean;
       readonly wal: WalScan;
@@ -67,7 +66,7 @@ export type LogCorruption =
   | { readonly kind: 'base' }
   | { readonly kind: 'entry'; readonly index: LogIndex; readonly reason: string }
   /** The log ends before the entry recorded in the guard file, or has a different entry at that index. */
-  | { readonly kind: 'behind-guard'; readonly guardIndex: LogIndex; readonly reason: string }
+  | { readonly kind: 'behind-guard'; readonly reason: string }
   /** The log entry at the applied index differs from the last entry that the state applied. */
   | { readonly kind: 'other-than-state'; readonly appliedIndex: LogIndex; readonly reason: string };
 
@@ -78,13 +77,12 @@ interface InspectionOptions {
   readonly verifyFrom?: LogIndex;
   /** If set, a log that was created for another instance is reported as foreign. */
   readonly instance?: InstanceId;
-  readonly group?: number;
   /** The last entry applied to the state in the same directory, if known. */
   readonly stateEnd?: LastIncluded | null;
 }
 
 export function inspectLog(directory: string, options: InspectionOptions = {}): LogInspection {
-  const paths = groupPaths(directory, options.group);
+  const paths = groupPaths(directory);
   if (existsSync(paths.newLog)) return { kind: 'unfinished-truncation' };
   const guard = readGuard(paths.guard);
   const logExists = existsSync(paths.log);
@@ -118,7 +116,6 @@ export function inspectLog(directory: string, options: InspectionOptions = {}): 
     base,
     tail,
     firstRow: rows.firstRow ?? base.index + 1,
-    verifiedFrom: Math.max(options.verifyFrom ?? 0, base.index + 1),
     lostTail: rows.lostTail === true,
     wal,
   };
@@ -230,9 +227,7 @@ function compareWithGuard(
   tail: LogTail,
   guard: GuardRecord,
 ): LogCorruption[] {
-  const behindGuard = (reason: string): LogCorruption[] => [
-    { kind: 'behind-guard', guardIndex: guard.lastIndex, reason },
-  ];
+  const behindGuard = (reason: string): LogCorruption[] => [{ kind: 'behind-guard', reason }];
   if (guard.lastIndex > tail.index)
     return behindGuard(`the log ends at entry ${tail.index}, but entry ${guard.lastIndex} was written`);
   // After a power failure, the guard may be one second old. If it is older than the base, there is no entry to compare.

@@ -71,25 +71,25 @@ export type StoreCorruption =
  * It can find a damaged entry on a working node, because startup reads only unapplied entries. Nothing is lost then,
  * and `xcron cluster snapshot` drops the entry.
  */
-export function checkStore(directory: string, group = 0): StoreReport {
+export function checkStore(directory: string): StoreReport {
   if (!existsSync(directory)) return { kind: 'absent' };
   const lock = lockDirectory(directory);
   try {
-    return checkLockedStore(directory, group);
+    return checkLockedStore(directory);
   } finally {
     lock.release();
   }
 }
 
 /** Like `checkStore`, for a caller that already holds the directory lock. */
-export function checkLockedStore(directory: string, group = 0): StoreReport {
+export function checkLockedStore(directory: string): StoreReport {
   const identity = readIdentity(directory);
   if (identity === undefined || !identity.logCreated) return { kind: 'absent' };
-  const paths = groupPaths(directory, group);
+  const paths = groupPaths(directory);
   if (isInstallingSnapshot(paths)) return { kind: 'unfinished-install' };
   const applied = readAppliedIndex(paths.state);
   const stateEnd = applied.kind === 'at' ? (applied.lastIncluded ?? null) : null;
-  const logResult = inspectLog(directory, { instance: identity.instance, group, stateEnd });
+  const logResult = inspectLog(directory, { instance: identity.instance, stateEnd });
   if (logResult.kind === 'foreign' || logResult.kind === 'unfinished-truncation') return logResult;
   const inspection =
     logResult.kind === 'whole' ? logResult : logResult.kind === 'damaged' ? logResult : bothFilesMissing;

@@ -15,7 +15,6 @@ interface TruncateOptions {
   readonly acceptLoss: boolean;
   /** The timestamp in the name of the directory that receives copies of the corrupt files. */
   readonly nowMs: number;
-  readonly group?: number;
 }
 
 export type FeasibleTruncationPlan = Exclude<TruncationPlan, { kind: 'impossible' }>;
@@ -57,10 +56,10 @@ export function truncateStore(directory: string, options: TruncateOptions): Resu
 }
 
 function truncateLocked(directory: string, options: TruncateOptions): Result<TruncationResult, TruncateRefusal> {
-  const paths = groupPaths(directory, options.group);
-  const before = checkLockedStore(directory, options.group);
+  const paths = groupPaths(directory);
+  const before = checkLockedStore(directory);
   if (before.kind === 'unfinished-truncation') finishLogReplacement(paths);
-  const report = before.kind === 'unfinished-truncation' ? checkLockedStore(directory, options.group) : before;
+  const report = before.kind === 'unfinished-truncation' ? checkLockedStore(directory) : before;
   switch (report.kind) {
     case 'whole':
       if (before.kind === 'unfinished-truncation') return ok({ kind: 'resumed' });

@@ -34,7 +34,6 @@ interface FileSnapshotOptions {
   readonly projection: SqliteProjection;
   readonly log: LogStore;
   readonly clock: Clock;
-  readonly group?: number;
 }
 
 export interface FileSnapshotStore extends SnapshotStore {
@@ -44,7 +43,7 @@ export interface FileSnapshotStore extends SnapshotStore {
 
 export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnapshotStore {
   const { directory, projection, log, clock } = options;
-  const paths = groupPaths(directory.path, options.group);
+  const paths = groupPaths(directory.path);
   const copies = createSnapshotCopies({ file: paths.snapshot, projection, log, clock });
   const partial = createPartialSnapshot(paths, deleteOwnSnapshot);
 

@@ -35,7 +35,7 @@ export function removeInstallMarker(paths: GroupPaths): void {
  * compared. Every step is idempotent.
  */
 export function finishSnapshotInstall(directory: DataDirectory, options: SqliteLogStoreOptions = {}): void {
-  const paths = groupPaths(directory.path, options.group);
+  const paths = groupPaths(directory.path);
   if (!isInstallingSnapshot(paths)) return;
   const end = readInstallMarker(paths);
   // The marker is corrupt. If the state has not been replaced yet, nothing has changed. Otherwise the state and the log
