@@ -123,10 +123,10 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
         record = { ...record, format };
         writeIdentity(path, record);
       },
-      close: () => lock.release(),
+      close: () => lock.close(),
     };
   } catch (error) {
-    lock.release();
+    lock.close();
     throw error;
   }
 }

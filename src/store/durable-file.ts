@@ -1,5 +1,6 @@
 import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, statSync, writeSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { openFile } from './closing.ts';
 
 /**
  * Fsyncs a directory. New file names survive a power failure only after that (fsync(2), notes). Windows rejects the
@@ -7,21 +8,13 @@ import { dirname, resolve } from 'node:path';
  */
 export function syncDirectory(path: string): void {
   if (process.platform === 'win32') return;
-  const handle = openSync(path, 'r');
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
+  using file = openFile(path, 'r');
+  fsyncSync(file.fd);
 }
 
 export function syncFile(path: string): void {
-  const handle = openSync(path, 'r+');
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
+  using file = openFile(path, 'r+');
+  fsyncSync(file.fd);
 }
 
 /**

@@ -1,13 +1,13 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
+import { closing } from './closing.ts';
 import { StorageRefused } from './log/log-store.ts';
 import { diagnoseIncompatibleBinary } from './sqlite-support.ts';
 import { lockPath } from './store-layout.ts';
 
-interface DirectoryLock {
-  release(): void;
-}
+/** Closing it releases the lock. */
+type DirectoryLock = { close(): void } & Disposable;
 
 /**
  * Takes an exclusive lock on a data directory, because two processes would vote under the same identity (invariant I8).
@@ -27,7 +27,7 @@ export function lockDirectory(directory: string): DirectoryLock {
       database.close();
       throw error;
     }
-    return { release: () => database.close() };
+    return closing(database);
   } catch (error) {
     if (isInUse(error)) throw directoryInUseError(directory, path, error);
     const incompatible = diagnoseIncompatibleBinary(error);
@@ -54,14 +54,13 @@ export function lockDirectoryReadOnly(directory: string): DirectoryLock {
     database.exec('BEGIN');
     // SQLite takes the lock only when the transaction reads something.
     database.prepare('SELECT count(*) FROM sqlite_schema').get();
-    const lockHolder = database;
-    return { release: () => lockHolder.close() };
+    return closing(database);
   } catch (error) {
     database?.close();
     if (isInUse(error)) throw directoryInUseError(directory, path, error);
     const incompatible = diagnoseIncompatibleBinary(error);
     if (incompatible !== null) throw incompatible;
-    return { release: () => undefined };
+    return closing({ close: () => undefined });
   }
 }
 

@@ -2,6 +2,7 @@ import { chmodSync, chownSync, existsSync, lchownSync, rmSync, statSync, writeFi
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
+import { closing } from '../../store/closing.ts';
 import { type NodeIdentity, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { StorageRefused } from '../../store/log/log-store.ts';
 import { freeDiskSpace } from '../../store/repair/free-space.ts';
@@ -69,7 +70,7 @@ function makeRoom(dataDirectory: string, { nodeId, instance }: NodeIdentity): vo
 
 async function rewriteState(dataDirectory: string, { nodeId }: NodeIdentity): Promise<Result<Defragmentation, string>> {
   const { state } = groupPaths(dataDirectory);
-  const directory = openDataDirectory(dataDirectory, nodeId);
+  using directory = closing(openDataDirectory(dataDirectory, nodeId));
   const temporary = `${state}.new`;
   try {
     finishSnapshotInstall(directory);
@@ -97,7 +98,6 @@ async function rewriteState(dataDirectory: string, { nodeId }: NodeIdentity): Pr
     );
   } finally {
     rmSync(temporary, { force: true });
-    directory.close();
   }
 }
 

@@ -4,6 +4,7 @@ import { systemClock } from '../../lib/base/clock.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { LogIndex } from '../../raft/types.ts';
+import { closing } from '../../store/closing.ts';
 import { type DataDirectory, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { syncDirectory } from '../../store/durable-file.ts';
 import { hasOtherVoters } from '../../store/log/log-recovery.ts';
@@ -36,27 +37,19 @@ export async function backupStore(
   if (!existsSync(folder)) return refused(`the directory ${folder} does not exist`);
   const identity = readIdentity(dataDirectory);
   if (identity === undefined || !identity.logCreated) return refused(`${dataDirectory} contains no log`);
-  const directory = openDataDirectory(dataDirectory, identity.nodeId);
+  using directory = closing(openDataDirectory(dataDirectory, identity.nodeId));
+  finishSnapshotInstall(directory);
+  const projection = await openProjection({ directory: dataDirectory, clock: systemClock });
+  // If this fails halfway, the state is not written back, because that would need the open log.
+  let flush = false;
   try {
-    finishSnapshotInstall(directory);
-    const projection = await openProjection({ directory: dataDirectory, clock: systemClock });
-    // If this fails halfway, the state is not written back, because that would need the open log.
-    let flush = false;
-    try {
-      const log = openLogStore(directory, { verifyFrom: projection.appliedIndex + 1 });
-      try {
-        await replayCommitted(dataDirectory, log, projection, identity.instance, progress);
-        const record = await writeBackup(projection, log, file, directory, nowMs);
-        flush = true;
-        return ok({ record, lastIndex: log.lastIndex });
-      } finally {
-        log.close();
-      }
-    } finally {
-      await projection.close({ flush });
-    }
+    using log = closing(openLogStore(directory, { verifyFrom: projection.appliedIndex + 1 }));
+    await replayCommitted(dataDirectory, log, projection, identity.instance, progress);
+    const record = await writeBackup(projection, log, file, directory, nowMs);
+    flush = true;
+    return ok({ record, lastIndex: log.lastIndex });
   } finally {
-    directory.close();
+    await projection.close({ flush });
   }
 }
 

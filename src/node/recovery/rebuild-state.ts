@@ -1,3 +1,4 @@
+import { closing } from '../../store/closing.ts';
 import { type DataDirectory, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { hasOtherVoters } from '../../store/log/log-recovery.ts';
 import { isCorruptionError, type LogStore, readLastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
@@ -27,17 +28,13 @@ export async function rebuildState(dataDirectory: string): Promise<RebuildResult
       'Specify the correct directory with --data-dir.',
     );
   }
-  const directory = openDataDirectory(dataDirectory, identity.nodeId);
-  try {
-    return await rebuildStateInOpenDirectory(directory);
-  } finally {
-    directory.close();
-  }
+  using directory = closing(openDataDirectory(dataDirectory, identity.nodeId));
+  return await rebuildStateInOpenDirectory(directory);
 }
 
 export async function rebuildStateInOpenDirectory(directory: DataDirectory): Promise<RebuildResult> {
   finishSnapshotInstall(directory);
-  const log = openLogStore(directory, { verifyFrom: 1 });
+  using log = closing(openLogStore(directory, { verifyFrom: 1 }));
   try {
     return await rebuildProjection(directory.path, log.base.index);
   } catch (error) {
@@ -46,8 +43,6 @@ export async function rebuildStateInOpenDirectory(directory: DataDirectory): Pro
     if (!isCorruptionError(error) || end === null || hasOtherVoters(end.configuration, directory.identity.instance))
       throw error;
     return await salvageIn(directory, log);
-  } finally {
-    log.close();
   }
 }
 

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { systemClock } from '../../lib/base/clock.ts';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { LogIndex } from '../../raft/types.ts';
+import { closing } from '../../store/closing.ts';
 import { openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
@@ -49,21 +50,13 @@ export async function verifyState(dataDirectory: string, progress: (text: string
       'Specify the correct directory with --data-dir.',
     );
   }
-  const directory = openDataDirectory(dataDirectory, identity.nodeId);
-  try {
-    finishSnapshotInstall(directory);
-    const rows = await recomputeStateHash(state, (count) => progress(`${count} rows verified`));
-    const { appliedIndex: index, recorded } = rows;
-    if (!rows.isIntact) return { kind: 'rows-damaged', index, damagedRows: rows.corruptRows, examples: rows.examples };
-    const log = openLogStore(directory, { verifyFrom: 1 });
-    try {
-      return await compare(log, dataDirectory, { index, recorded }, progress);
-    } finally {
-      log.close();
-    }
-  } finally {
-    directory.close();
-  }
+  using directory = closing(openDataDirectory(dataDirectory, identity.nodeId));
+  finishSnapshotInstall(directory);
+  const rows = await recomputeStateHash(state, (count) => progress(`${count} rows verified`));
+  const { appliedIndex: index, recorded } = rows;
+  if (!rows.isIntact) return { kind: 'rows-damaged', index, damagedRows: rows.corruptRows, examples: rows.examples };
+  using log = closing(openLogStore(directory, { verifyFrom: 1 }));
+  return await compare(log, dataDirectory, { index, recorded }, progress);
 }
 
 async function compare(

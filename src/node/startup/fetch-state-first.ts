@@ -3,6 +3,7 @@ import { type Clock, toActorClock } from '../../lib/base/clock.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import type { SnapshotMetadata } from '../../raft/messages.ts';
 import { extractNodeId, type LogIndex, type MemberId, memberId } from '../../raft/types.ts';
+import { closing } from '../../store/closing.ts';
 import type { DataDirectory } from '../../store/data-directory.ts';
 import { readLastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
@@ -44,14 +45,10 @@ export function readOtherMembers(directory: DataDirectory): KnownMembers | null 
   if (!directory.logCreated) return null;
   const { nodeId, instance } = directory.identity;
   try {
-    const log = openLogStore(directory, { verifyFrom: 1 });
-    try {
-      const configuration = readLastIncludedAt(log, log.lastIndex)?.configuration ?? { members: [] };
-      const others = allMemberIds(configuration).filter((one) => one !== memberId(nodeId, instance));
-      return others.length === 0 ? null : { others, fromIndex: log.base.index };
-    } finally {
-      log.close();
-    }
+    using log = closing(openLogStore(directory, { verifyFrom: 1 }));
+    const configuration = readLastIncludedAt(log, log.lastIndex)?.configuration ?? { members: [] };
+    const others = allMemberIds(configuration).filter((one) => one !== memberId(nodeId, instance));
+    return others.length === 0 ? null : { others, fromIndex: log.base.index };
   } catch (error) {
     if (error instanceof StorageRefused) return null;
     throw error;

@@ -1,5 +1,6 @@
-import { closeSync, existsSync, fstatSync, ftruncateSync, openSync, readSync } from 'node:fs';
+import { existsSync, fstatSync, ftruncateSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
+import { openFile } from '../closing.ts';
 
 /**
  * Scans an SQLite WAL for corruption before SQLite opens it (https://www.sqlite.org/fileformat2.html#walformat). WAL
@@ -41,28 +42,20 @@ interface Checksum {
 
 export function scanWal(path: string): WalScan {
   if (!existsSync(path)) return { kind: 'empty' };
-  const handle = openSync(path, 'r');
-  try {
-    return scanFrames(handle, fstatSync(handle).size);
-  } finally {
-    closeSync(handle);
-  }
+  using file = openFile(path, 'r');
+  return scanFrames(file.fd, fstatSync(file.fd).size);
 }
 
 /** Frees the preallocated space after the last commit. A torn or corrupt WAL is kept for its salvage. */
 export function trimWal(path: string): void {
   if (!existsSync(path)) return;
-  const handle = openSync(path, 'r+');
-  try {
-    const scan = scanFrames(handle, fstatSync(handle).size);
-    if (scan.kind === 'empty') ftruncateSync(handle);
-    if (scan.kind !== 'whole') return;
-    const header = Buffer.alloc(HEADER_BYTES);
-    readSync(handle, header, 0, HEADER_BYTES, 0);
-    ftruncateSync(handle, HEADER_BYTES + scan.frames * (FRAME_HEADER_BYTES + header.readUInt32BE(8)));
-  } finally {
-    closeSync(handle);
-  }
+  using file = openFile(path, 'r+');
+  const scan = scanFrames(file.fd, fstatSync(file.fd).size);
+  if (scan.kind === 'empty') ftruncateSync(file.fd);
+  if (scan.kind !== 'whole') return;
+  const header = Buffer.alloc(HEADER_BYTES);
+  readSync(file.fd, header, 0, HEADER_BYTES, 0);
+  ftruncateSync(file.fd, HEADER_BYTES + scan.frames * (FRAME_HEADER_BYTES + header.readUInt32BE(8)));
 }
 
 function scanFrames(handle: number, sizeBytes: number): WalScan {

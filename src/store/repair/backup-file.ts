@@ -1,9 +1,10 @@
-import { closeSync, openSync, readSync, statSync } from 'node:fs';
+import { readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { ClusterId, LogIndex, NodeId } from '../../raft/types.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts';
+import { closing, openFile } from '../closing.ts';
 import { syncFile } from '../durable-file.ts';
 import { type LastIncluded, StorageRefused } from '../log/log-store.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
@@ -95,12 +96,8 @@ function assertSqliteFile(file: string): void {
 
 function readLeadingBytes(path: string, bytes: number): Buffer {
   const start = Buffer.alloc(bytes);
-  const file = openSync(path, 'r');
-  try {
-    readSync(file, start, 0, bytes, 0);
-  } finally {
-    closeSync(file);
-  }
+  using file = openFile(path, 'r');
+  readSync(file.fd, start, 0, bytes, 0);
   return start;
 }
 
@@ -108,34 +105,26 @@ function readLeadingBytes(path: string, bytes: number): Buffer {
  * Removes the backup record, so that the file can serve as the state of a data directory whose log starts after `end`.
  */
 export function removeBackupRecord(copy: string, end: LastIncluded): void {
-  const database = new Database(copy, { fileMustExist: true });
-  try {
-    database.exec('DROP TABLE backup');
-    writeLastIncluded(database, end);
-  } finally {
-    database.close();
-  }
+  using database = closing(new Database(copy, { fileMustExist: true }));
+  database.exec('DROP TABLE backup');
+  writeLastIncluded(database, end);
 }
 
 function readRecord(file: string): BackupRecord {
-  const database = new Database(file, { readonly: true, fileMustExist: true });
-  try {
-    const isBackup = database.prepare("SELECT count(*) FROM sqlite_schema WHERE name = 'backup'").pluck().get() === 1;
-    if (!isBackup) throw new StorageRefused('format', `${file} is not a backup`, NOT_A_BACKUP_REMEDY);
-    const text: unknown = database.prepare('SELECT record FROM backup').pluck().get();
-    const record = typeof text === 'string' ? parseChecksummedJson(text) : undefined;
-    if (record === undefined) throw corruptBackupError(file, 'its record fails its checksum');
-    const { format } = record;
-    if (!isNonNegativeInteger(format) || format > STORE_FORMAT_VERSION)
-      throw newerFormatError(file, format, STORE_FORMAT_VERSION);
-    if (!isNonNegativeInteger(record.index) || !isNonNegativeInteger(record.term))
-      throw corruptBackupError(file, 'its record has invalid values');
-    // Only `store rescue` reads the checksums of the settings.
-    const { settings: _, ...metadata } = record;
-    return metadata as unknown as BackupRecord;
-  } finally {
-    database.close();
-  }
+  using database = closing(new Database(file, { readonly: true, fileMustExist: true }));
+  const isBackup = database.prepare("SELECT count(*) FROM sqlite_schema WHERE name = 'backup'").pluck().get() === 1;
+  if (!isBackup) throw new StorageRefused('format', `${file} is not a backup`, NOT_A_BACKUP_REMEDY);
+  const text: unknown = database.prepare('SELECT record FROM backup').pluck().get();
+  const record = typeof text === 'string' ? parseChecksummedJson(text) : undefined;
+  if (record === undefined) throw corruptBackupError(file, 'its record fails its checksum');
+  const { format } = record;
+  if (!isNonNegativeInteger(format) || format > STORE_FORMAT_VERSION)
+    throw newerFormatError(file, format, STORE_FORMAT_VERSION);
+  if (!isNonNegativeInteger(record.index) || !isNonNegativeInteger(record.term))
+    throw corruptBackupError(file, 'its record has invalid values');
+  // Only `store rescue` reads the checksums of the settings.
+  const { settings: _, ...metadata } = record;
+  return metadata as unknown as BackupRecord;
 }
 
 async function verifyStateHash(file: string, index: LogIndex): Promise<string> {

@@ -1,5 +1,6 @@
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { ClusterId, Configuration, LogIndex, Member } from '../../raft/types.ts';
+import { closing } from '../closing.ts';
 import {
   type NodeIdentity,
   openDataDirectory,
@@ -37,43 +38,33 @@ export function forceNewCluster(
 ): Result<ForceNewClusterResult, { readonly message: string; readonly would?: ForceNewClusterResult }> {
   const before = readIdentity(directory);
   if (before === undefined || !before.logCreated) return refused({ message: `${directory} contains no log` });
-  const opened = openDataDirectory(directory, before.nodeId);
-  try {
-    finishSnapshotInstall(opened);
-    const log = openLogStore(opened, { verifyFrom: 1 });
-    try {
-      const { configuration = null } = readLastIncludedAt(log, log.lastIndex) ?? {};
-      if (configuration === null) return refused({ message: `${directory} was never a member of a cluster` });
-      const { nodeId, instance } = opened.identity;
-      const voters = [...configuration.members, ...(configuration.outgoing ?? [])].filter(
-        ({ kind }) => kind === 'voter',
-      );
-      const forced: ForceNewClusterResult = {
-        identity: toSingleNodeIdentity(opened.identity),
-        oldClusterId: opened.identity.clusterId,
-        lastIndex: log.lastIndex + 1,
-        removedVoters: voters.filter(
-          (voter, at) =>
-            voter.instance !== instance && voters.findIndex((other) => other.instance === voter.instance) === at,
-        ),
-        lostTail: log.lostTail,
-      };
-      if (!accepted) return refused({ message: 'the loss was not accepted', would: forced });
-      opened.raiseFormat(configuration);
-      // The new id must be written first. With the old one, the new log could be mistaken for that of the old cluster.
-      writeIdentity(directory, { format: opened.format, ...forced.identity, logCreated: true });
-      const { outgoing: _, ...retained } = configuration;
-      const singleNode: Configuration = { ...retained, members: [{ nodeId, instance, kind: 'voter' }] };
-      const { term } = log.hardState;
-      log.persist({
-        entries: [{ index: log.lastIndex + 1, term, kind: 'configuration', data: JSON.stringify(singleNode) }],
-      });
-      log.markRecovered();
-      return ok(forced);
-    } finally {
-      log.close();
-    }
-  } finally {
-    opened.close();
-  }
+  using opened = closing(openDataDirectory(directory, before.nodeId));
+  finishSnapshotInstall(opened);
+  using log = closing(openLogStore(opened, { verifyFrom: 1 }));
+  const { configuration = null } = readLastIncludedAt(log, log.lastIndex) ?? {};
+  if (configuration === null) return refused({ message: `${directory} was never a member of a cluster` });
+  const { nodeId, instance } = opened.identity;
+  const voters = [...configuration.members, ...(configuration.outgoing ?? [])].filter(({ kind }) => kind === 'voter');
+  const forced: ForceNewClusterResult = {
+    identity: toSingleNodeIdentity(opened.identity),
+    oldClusterId: opened.identity.clusterId,
+    lastIndex: log.lastIndex + 1,
+    removedVoters: voters.filter(
+      (voter, at) =>
+        voter.instance !== instance && voters.findIndex((other) => other.instance === voter.instance) === at,
+    ),
+    lostTail: log.lostTail,
+  };
+  if (!accepted) return refused({ message: 'the loss was not accepted', would: forced });
+  opened.raiseFormat(configuration);
+  // The new id must be written first. With the old one, the new log could be mistaken for that of the old cluster.
+  writeIdentity(directory, { format: opened.format, ...forced.identity, logCreated: true });
+  const { outgoing: _, ...retained } = configuration;
+  const singleNode: Configuration = { ...retained, members: [{ nodeId, instance, kind: 'voter' }] };
+  const { term } = log.hardState;
+  log.persist({
+    entries: [{ index: log.lastIndex + 1, term, kind: 'configuration', data: JSON.stringify(singleNode) }],
+  });
+  log.markRecovered();
+  return ok(forced);
 }

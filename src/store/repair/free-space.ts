@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { InstanceId } from '../../raft/types.ts';
+import { closing } from '../closing.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
 import { inspectLog, toLogStartupError } from '../log/log-inspection.ts';
 import { finishLogReplacement, readBaseAt, rewriteLog } from '../log/log-recovery.ts';
@@ -28,53 +29,45 @@ import { groupPaths } from '../store-layout.ts';
  */
 export function freeDiskSpace(directory: string, instance: InstanceId): void {
   const paths = groupPaths(directory);
-  const lock = lockDirectory(directory);
+  using _lock = lockDirectory(directory);
+  finishLogReplacement(paths);
+  trimWal(paths.wal);
+  for (const file of [paths.state, paths.snapshot, paths.newLog]) rmSync(`${file}.new`, { force: true });
+  // The state and the log do not match until the caller has finished the installation.
+  if (isInstallingSnapshot(paths)) return;
+  const state = readVerifiedState(paths.state);
+  if ((snapshotIndex(directory) ?? 0) > state.index)
+    throw corruptProjectionError(paths.state, 'it is older than snapshot.db');
   try {
-    finishLogReplacement(paths);
-    trimWal(paths.wal);
-    for (const file of [paths.state, paths.snapshot, paths.newLog]) rmSync(`${file}.new`, { force: true });
-    // The state and the log do not match until the caller has finished the installation.
-    if (isInstallingSnapshot(paths)) return;
-    const state = readVerifiedState(paths.state);
-    if ((snapshotIndex(directory) ?? 0) > state.index)
-      throw corruptProjectionError(paths.state, 'it is older than snapshot.db');
-    try {
-      inspectLogAfter(state, directory, instance);
-    } catch (error) {
-      // Reading the log takes 32 KiB for the index of its WAL. Without them, it is only inspected below.
-      if (!(error instanceof Database.SqliteError && error.code.startsWith('SQLITE_IOERR_SHM'))) throw error;
-    }
-    for (const file of [paths.partialHeader, paths.partial, paths.snapshot]) rmSync(file, { force: true });
-    const log = inspectLogAfter(state, directory, instance);
-    const base = readBaseAt(paths.log, log.base, state.index);
-    const { hardState, tail } = log;
-    try {
-      rewriteLog(paths, { instance, hardState, base, throughIndex: tail.index, lostTail: () => log.lostTail });
-    } catch (error) {
-      if (!(error instanceof Database.SqliteError && error.code === 'SQLITE_FULL')) throw error;
-      // The WALs leave this room, unless other files took it after the node had stopped. Pages can be half empty.
-      const megabytes = Math.ceil((2 * (tail.endBytes - base.endBytes)) / 1e6) + 1;
-      throw new StorageRefused(
-        'io',
-        'there is no room to copy the newest log entries, which state.db lacks',
-        `Move or delete ${megabytes} MB of other files, and repeat this command. No task is lost.`,
-      );
-    }
-    finishLogReplacement(paths);
-  } finally {
-    lock.release();
+    inspectLogAfter(state, directory, instance);
+  } catch (error) {
+    // Reading the log takes 32 KiB for the index of its WAL. Without them, it is only inspected below.
+    if (!(error instanceof Database.SqliteError && error.code.startsWith('SQLITE_IOERR_SHM'))) throw error;
   }
+  for (const file of [paths.partialHeader, paths.partial, paths.snapshot]) rmSync(file, { force: true });
+  const log = inspectLogAfter(state, directory, instance);
+  const base = readBaseAt(paths.log, log.base, state.index);
+  const { hardState, tail } = log;
+  try {
+    rewriteLog(paths, { instance, hardState, base, throughIndex: tail.index, lostTail: () => log.lostTail });
+  } catch (error) {
+    if (!(error instanceof Database.SqliteError && error.code === 'SQLITE_FULL')) throw error;
+    // The WALs leave this room, unless other files took it after the node had stopped. Pages can be half empty.
+    const megabytes = Math.ceil((2 * (tail.endBytes - base.endBytes)) / 1e6) + 1;
+    throw new StorageRefused(
+      'io',
+      'there is no room to copy the newest log entries, which state.db lacks',
+      `Move or delete ${megabytes} MB of other files, and repeat this command. No task is lost.`,
+    );
+  }
+  finishLogReplacement(paths);
 }
 
 function readVerifiedState(file: string): StateFileMetadata {
   const { isIntact, examples } = verifyStateFile(file, 'exclusive');
   if (!isIntact) throw corruptProjectionError(file, examples.join(', '));
-  const database = openStateFileReadOnly(file, 'exclusive');
-  try {
-    return readStateFileMetadata(database, file);
-  } finally {
-    database.close();
-  }
+  using database = closing(openStateFileReadOnly(file, 'exclusive'));
+  return readStateFileMetadata(database, file);
 }
 
 /** Verifies that the log continues from the state. */

@@ -73,12 +73,8 @@ export type StoreCorruption =
  */
 export function checkStore(directory: string): StoreReport {
   if (!existsSync(directory)) return { kind: 'absent' };
-  const lock = lockDirectory(directory);
-  try {
-    return checkLockedStore(directory);
-  } finally {
-    lock.release();
-  }
+  using _lock = lockDirectory(directory);
+  return checkLockedStore(directory);
 }
 
 /** Like `checkStore`, for a caller that already holds the directory lock. */

@@ -4,6 +4,7 @@ import Database from 'better-sqlite3';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { Configuration, Incarnation, InstanceId, NodeId } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
+import { closing } from '../closing.ts';
 import { generateRandomId, type NodeIdentity, toSingleNodeIdentity, writeIdentity } from '../data-directory.ts';
 import { makeDirectoryDurably, syncDirectory } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
@@ -65,13 +66,9 @@ export async function restoreStore(
     ...(lostRunsUntilMs !== undefined && { restored: { atMs: lostRunsUntilMs, fromClusterId: backup.clusterId } }),
   };
   makeDirectoryDurably(directory);
-  const lock = lockDirectory(directory);
-  try {
-    const identity = await populateDirectory(directory, nodeId, file, backup, meta, changes);
-    return ok({ backup, identity, tokens: Object.keys(meta.tokens ?? {}) });
-  } finally {
-    lock.release();
-  }
+  using _lock = lockDirectory(directory);
+  const identity = await populateDirectory(directory, nodeId, file, backup, meta, changes);
+  return ok({ backup, identity, tokens: Object.keys(meta.tokens ?? {}) });
 }
 
 async function populateDirectory(
@@ -117,18 +114,14 @@ async function populateDirectory(
 }
 
 function changeMeta(file: string, changes: Partial<StateMeta>): void {
-  const database = new Database(file, { fileMustExist: true });
-  try {
-    const state = readStateFileMetadata(database, file);
-    const meta = encodeMeta({ ...decodeMeta(state.meta), ...changes });
-    const hash = sumHashes(state.hash - hashRow('meta', '', state.meta), hashRow('meta', '', meta));
-    // `writeStateFileMetadata` would also mark the derived tables as valid, although an older backup may lack them.
-    const update = database.prepare('UPDATE meta SET value = ? WHERE name = ?');
-    database.transaction(() => {
-      update.run(meta, 'state');
-      update.run(formatHash(hash), 'state_hash');
-    })();
-  } finally {
-    database.close();
-  }
+  using database = closing(new Database(file, { fileMustExist: true }));
+  const state = readStateFileMetadata(database, file);
+  const meta = encodeMeta({ ...decodeMeta(state.meta), ...changes });
+  const hash = sumHashes(state.hash - hashRow('meta', '', state.meta), hashRow('meta', '', meta));
+  // `writeStateFileMetadata` would also mark the derived tables as valid, although an older backup may lack them.
+  const update = database.prepare('UPDATE meta SET value = ? WHERE name = ?');
+  database.transaction(() => {
+    update.run(meta, 'state');
+    update.run(formatHash(hash), 'state_hash');
+  })();
 }

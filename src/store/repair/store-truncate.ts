@@ -39,7 +39,7 @@ type TruncateRefusal =
 /** Implements `xcron store truncate`. Throws `StorageRefused` if the node is running or the disk fails. */
 export function truncateStore(directory: string, options: TruncateOptions): Result<TruncationResult, TruncateRefusal> {
   if (!existsSync(directory)) return refused({ code: 'nothing_to_lose', message: `${directory} does not exist` });
-  const lock = lockDirectory(directory);
+  using _lock = lockDirectory(directory);
   try {
     return truncateLocked(directory, options);
   } catch (error) {
@@ -50,8 +50,6 @@ export function truncateStore(directory: string, options: TruncateOptions): Resu
       'Free space on the device (the corrupt files are copied first), and run the same command again.',
       error,
     );
-  } finally {
-    lock.release();
   }
 }
 

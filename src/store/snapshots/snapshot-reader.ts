@@ -1,5 +1,6 @@
 import type { LogIndex } from '../../raft/types.ts';
 import type { StateMeta } from '../../tasks/entities.ts';
+import { closing } from '../closing.ts';
 import { openStateFileReadOnly, readStateFileMetadata } from '../state/projection-file.ts';
 import { formatHash } from '../state/rows/entity-hash.ts';
 import { decodeMeta } from '../state/rows/rows.ts';
@@ -14,11 +15,7 @@ export interface SnapshotMetadata {
 
 /** Reads the metadata of a snapshot file. Throws `StorageRefused` if the file is unusable. */
 export function readSnapshotMetadata(file: string): SnapshotMetadata {
-  const database = openStateFileReadOnly(file);
-  try {
-    const { index, meta, hash } = readStateFileMetadata(database, file);
-    return { appliedIndex: index, meta: decodeMeta(meta), hash: formatHash(hash) };
-  } finally {
-    database.close();
-  }
+  using database = closing(openStateFileReadOnly(file));
+  const { index, meta, hash } = readStateFileMetadata(database, file);
+  return { appliedIndex: index, meta: decodeMeta(meta), hash: formatHash(hash) };
 }

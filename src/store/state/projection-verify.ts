@@ -8,6 +8,7 @@ import type { Execution } from '../../tasks/execution.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
+import { closing } from '../closing.ts';
 import { MISSED_RUNS_TABLE } from './indexes/derived-tables.ts';
 import { isExecutionIndexIntact } from './indexes/execution-index.ts';
 import { hasKey, prepareKeyLookupCheck } from './indexes/key-tags.ts';
@@ -99,49 +100,45 @@ export function verifyStateFile(file: string, lock?: ReadLock): StateVerificatio
 
 /** Verifies the file, and periodically yields the number of rows read so far, or null between the later checks. */
 function* verifyIncrementally(file: string, lock?: ReadLock): Generator<number | null, StateVerification> {
-  const database = openStateFileReadOnly(file, lock);
-  try {
-    const { index, meta, hash: recorded, counts } = readStateFileMetadata(database, file);
-    let hash = hashRow('meta', '', meta);
-    let rows = 0;
-    let corruptRows = 0;
-    const examples: string[] = [];
-    const reportProblem = (description: string): void => {
-      corruptRows += 1;
-      if (examples.length < EXAMPLES_MAX) examples.push(description);
-    };
-    for (const scan of rowScans(database, index)) {
-      try {
-        for (const { key, contribution, isIntact } of scan.rows()) {
-          hash = sumHashes(hash, contribution);
-          rows += 1;
-          if (!isIntact) reportProblem(`${scan.kind} ${key}`);
-          if (rows % ROWS_PER_TURN === 0) yield rows;
-        }
-      } catch (error) {
-        // An unreadable page ends the scan of this table. The other tables may still be intact.
-        if (!(error instanceof Database.SqliteError)) throw error;
-        reportProblem(`${scan.kind} rows: ${error.message}`);
+  using database = closing(openStateFileReadOnly(file, lock));
+  const { index, meta, hash: recorded, counts } = readStateFileMetadata(database, file);
+  let hash = hashRow('meta', '', meta);
+  let rows = 0;
+  let corruptRows = 0;
+  const examples: string[] = [];
+  const reportProblem = (description: string): void => {
+    corruptRows += 1;
+    if (examples.length < EXAMPLES_MAX) examples.push(description);
+  };
+  for (const scan of rowScans(database, index)) {
+    try {
+      for (const { key, contribution, isIntact } of scan.rows()) {
+        hash = sumHashes(hash, contribution);
+        rows += 1;
+        if (!isIntact) reportProblem(`${scan.kind} ${key}`);
+        if (rows % ROWS_PER_TURN === 0) yield rows;
       }
+    } catch (error) {
+      // An unreadable page ends the scan of this table. The other tables may still be intact.
+      if (!(error instanceof Database.SqliteError)) throw error;
+      reportProblem(`${scan.kind} rows: ${error.message}`);
     }
-    yield null;
-    for (const problem of yield* structureProblems(database)) reportProblem(problem);
-    yield null;
-    // Even if every row and page is intact, there may be a missing or an extra row.
-    if (corruptRows === 0 && (hash !== recorded || !countsMatch(database, counts)))
-      reportProblem('the rows do not match the totals that are stored in the file');
-    return {
-      appliedIndex: index,
-      hash: formatHash(hash),
-      recorded: formatHash(recorded),
-      rows,
-      isIntact: corruptRows === 0,
-      corruptRows,
-      examples,
-    };
-  } finally {
-    database.close();
   }
+  yield null;
+  for (const problem of yield* structureProblems(database)) reportProblem(problem);
+  yield null;
+  // Even if every row and page is intact, there may be a missing or an extra row.
+  if (corruptRows === 0 && (hash !== recorded || !countsMatch(database, counts)))
+    reportProblem('the rows do not match the totals that are stored in the file');
+  return {
+    appliedIndex: index,
+    hash: formatHash(hash),
+    recorded: formatHash(recorded),
+    rows,
+    isIntact: corruptRows === 0,
+    corruptRows,
+    examples,
+  };
 }
 
 /**

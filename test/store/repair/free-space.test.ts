@@ -51,7 +51,7 @@ test('freeing space deletes the snapshot only once the node has stopped', async 
   const { directory, paths, free, assertRefused } = await createStore(t);
   const lock = lockDirectory(directory);
   assertRefused(/in use/);
-  lock.release();
+  lock.close();
   free();
   assert.equal(existsSync(paths.snapshot), false);
 });

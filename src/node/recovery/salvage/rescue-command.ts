@@ -45,18 +45,14 @@ export async function rescueStore(
   if (isWithin(realpathSync(from), realpathSync(folder)))
     return refused(`${file} is inside the directory being rescued: choose a path outside it`);
   assertNotArchive(from);
-  const lock = isFile(from) ? null : lockDirectoryReadOnly(from);
-  try {
-    return await withTempDir(`${resolve(file)}${UNFINISHED_BACKUP_SUFFIX}-`, async (workDir) => {
-      const rescue = await rescueInto(workDir, from, nowMs, progress);
-      if (rescue === null) return refused(`no recoverable task was found in ${resolve(from)}`);
-      renameSync(join(workDir, BACKUP_FILE), file);
-      syncDirectory(folder);
-      return ok(rescue);
-    });
-  } finally {
-    lock?.release();
-  }
+  using _lock = isFile(from) ? null : lockDirectoryReadOnly(from);
+  return await withTempDir(`${resolve(file)}${UNFINISHED_BACKUP_SUFFIX}-`, async (workDir) => {
+    const rescue = await rescueInto(workDir, from, nowMs, progress);
+    if (rescue === null) return refused(`no recoverable task was found in ${resolve(from)}`);
+    renameSync(join(workDir, BACKUP_FILE), file);
+    syncDirectory(folder);
+    return ok(rescue);
+  });
 }
 
 const BACKUP_FILE = 'backup';

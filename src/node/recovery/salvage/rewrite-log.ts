@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Configuration, Entry } from '../../../raft/types.ts';
+import { closing } from '../../../store/closing.ts';
 import type { DataDirectory } from '../../../store/data-directory.ts';
 import { readGuard } from '../../../store/log/guard-file.ts';
 import {
@@ -56,17 +57,13 @@ function baseOf({ appliedIndex, lastIncluded }: AppliedPosition): StoredLogBase 
 
 /** Returns the entries after `index`, or null if any of them is corrupt or missing. */
 function entriesAfter(paths: GroupPaths, index: number): readonly Entry[] | null {
-  const log = openSalvagedLog(paths);
-  try {
-    const entries: Entry[] = [];
-    for (const found of log.after(index)) {
-      if (found.kind !== 'whole') return null;
-      entries.push(found.entry);
-    }
-    return entries;
-  } finally {
-    log.close();
+  using log = closing(openSalvagedLog(paths));
+  const entries: Entry[] = [];
+  for (const found of log.after(index)) {
+    if (found.kind !== 'whole') return null;
+    entries.push(found.entry);
   }
+  return entries;
 }
 
 function configurationAfter({ configuration }: StoredLogBase, entries: readonly Entry[]): Configuration | null {

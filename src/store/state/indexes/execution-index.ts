@@ -51,7 +51,8 @@ export class ExecutionIndex {
       database.transaction(() => {
         database.prepare('DELETE FROM meta WHERE name = ?').run(EXECUTION_INDEX_MARKER);
         database.exec(`DROP TABLE IF EXISTS execution_times; ${tableSchema('execution_times')}`);
-        if (database.prepare('SELECT 1 FROM executions').get() === undefined) markComplete(database, EXECUTION_INDEX_MARKER);
+        if (database.prepare('SELECT 1 FROM executions').get() === undefined)
+          markComplete(database, EXECUTION_INDEX_MARKER);
       })();
     this.added = createRowBatch(database, 'INSERT OR IGNORE INTO execution_times (scheduled_at, task_id, run)', 3);
     this.#deletes = [this.#prepareDelete('execution_times')];

@@ -1,0 +1,11 @@
+import { closeSync, openSync } from 'node:fs';
+
+/** Lets a `using` declaration close the resource at the end of its block. */
+export const closing = <T extends { close(): void }>(resource: T): T & Disposable =>
+  Object.assign(resource, { [Symbol.dispose]: () => resource.close() });
+
+/** Opens a file for a `using` declaration. */
+export function openFile(path: string, flags: string, mode?: number): { readonly fd: number } & Disposable {
+  const fd = openSync(path, flags, mode);
+  return { fd, [Symbol.dispose]: () => closeSync(fd) };
+}
