@@ -2,17 +2,16 @@ import { existsSync, renameSync, rmSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { systemClock } from '../../lib/base/clock.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
-import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { closing } from '../../store/closing.ts';
 import { type DataDirectory, openDataDirectory, readIdentity } from '../../store/data-directory.ts';
 import { syncDirectory } from '../../store/durable-file.ts';
 import { hasOtherVoters } from '../../store/log/log-recovery.ts';
-import { type LogStore, readLastIncludedAt, StorageRefused } from '../../store/log/log-store.ts';
+import { type LogStore, readLastIncludedAt } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
 import { addBackupRecord, type BackupRecord, UNFINISHED_BACKUP_SUFFIX } from '../../store/repair/backup-file.ts';
 import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
-import { assertNoLogGap } from '../../store/state/projection-repair.ts';
+import { assertLogReachesState, assertNoLogGap } from '../../store/state/projection-repair.ts';
 import { openProjection, type SqliteProjection } from '../../store/state/sqlite-projection.ts';
 import { replayLog } from './replay-log.ts';
 
@@ -65,12 +64,7 @@ async function replayCommitted(
   progress: (text: string) => void,
 ): Promise<void> {
   assertNoLogGap(dataDirectory, projection.appliedIndex, log.base.index);
-  if (projection.appliedIndex > log.lastIndex)
-    throw new StorageRefused(
-      'damaged',
-      `state.db contains entry ${projection.appliedIndex}, but the log ends at ${log.lastIndex}: the newest entries are lost`,
-      `Run "xcron store check --data-dir ${shellQuote(dataDirectory)}".`,
-    );
+  assertLogReachesState(dataDirectory, projection.appliedIndex, log.lastIndex);
   projection.attachLog(log);
   const end = readLastIncludedAt(log, log.lastIndex);
   if (end !== null && !hasOtherVoters(end.configuration, instance))

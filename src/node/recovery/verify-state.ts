@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '../../lib/base/clock.ts';
-import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { closing } from '../../store/closing.ts';
 import { openDataDirectory, readIdentity } from '../../store/data-directory.ts';
@@ -10,7 +9,7 @@ import { type LogStore, StorageRefused } from '../../store/log/log-store.ts';
 import { openLogStore } from '../../store/log/sqlite-log-store.ts';
 import { finishSnapshotInstall } from '../../store/snapshots/snapshot-install.ts';
 import { readSnapshotMetadata } from '../../store/snapshots/snapshot-reader.ts';
-import { restoreProjection, snapshotPath } from '../../store/state/projection-repair.ts';
+import { assertLogReachesState, restoreProjection, snapshotPath } from '../../store/state/projection-repair.ts';
 import { recomputeStateHash } from '../../store/state/projection-verify.ts';
 import { openProjection } from '../../store/state/sqlite-projection.ts';
 import { groupPaths } from '../../store/store-layout.ts';
@@ -65,10 +64,7 @@ async function compare(
   { index, recorded }: { readonly index: LogIndex; readonly recorded: string },
   progress: (text: string) => void,
 ): Promise<VerifyReport> {
-  if (index > log.lastIndex) {
-    const message = `state.db contains entry ${index}, but the log ends at ${log.lastIndex}: the newest entries are lost`;
-    throw new StorageRefused('damaged', message, `Run "xcron store check --data-dir ${shellQuote(dataDirectory)}".`);
-  }
+  assertLogReachesState(dataDirectory, index, log.lastIndex);
   return withTempDir(join(tmpdir(), 'xcron-verify-'), async (workDir) => {
     const rebuiltFrom = await prepareBaseState(log, dataDirectory, workDir, index);
     if (rebuiltFrom === null) return { kind: 'out-of-reach', index, logBegins: log.base.index + 1 };

@@ -1,6 +1,5 @@
 import { rmSync } from 'node:fs';
 import Database from 'better-sqlite3';
-import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { InstanceId } from '../../raft/types.ts';
 import { closing } from '../closing.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
@@ -15,7 +14,7 @@ import {
   readStateFileMetadata,
   type StateFileMetadata,
 } from '../state/projection-file.ts';
-import { assertNoLogGap, snapshotIndex } from '../state/projection-repair.ts';
+import { assertLogReachesState, assertNoLogGap, snapshotIndex } from '../state/projection-repair.ts';
 import { verifyStateFile } from '../state/projection-verify.ts';
 import { groupPaths } from '../store-layout.ts';
 
@@ -75,10 +74,6 @@ function inspectLogAfter({ index, lastIncluded }: StateFileMetadata, directory: 
   const log = inspectLog(directory, { instance, stateEnd: lastIncluded });
   if (log.kind !== 'whole') throw toLogStartupError(log, directory);
   assertNoLogGap(directory, index, log.base.index);
-  if (index <= log.tail.index) return log;
-  throw new StorageRefused(
-    'damaged',
-    `state.db contains entry ${index}, but the log ends at ${log.tail.index}: the newest entries are lost`,
-    `Run "xcron store check --data-dir ${shellQuote(directory)}".`,
-  );
+  assertLogReachesState(directory, index, log.tail.index);
+  return log;
 }

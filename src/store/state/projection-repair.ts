@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, renameSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { makeDirectoryDurably, syncDirectory, writeFileDurably } from '../durable-file.ts';
 import { StorageRefused } from '../log/log-store.ts';
 import { readSnapshotMetadata } from '../snapshots/snapshot-reader.ts';
@@ -32,6 +33,16 @@ export function assertNoLogGap(directory: string, appliedIndex: number, logBaseI
     'damaged',
     `the projection ${state} ${description}, but the log begins after ${logBaseIndex}`,
     remedy,
+  );
+}
+
+/** Throws if the state contains entries beyond the end of the log. */
+export function assertLogReachesState(directory: string, appliedIndex: number, logLastIndex: number): void {
+  if (appliedIndex <= logLastIndex) return;
+  throw new StorageRefused(
+    'damaged',
+    `state.db contains entry ${appliedIndex}, but the log ends at ${logLastIndex}: the newest entries are lost`,
+    `Run "xcron store check --data-dir ${shellQuote(directory)}".`,
   );
 }
 
