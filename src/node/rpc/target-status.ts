@@ -88,7 +88,7 @@ export interface TargetStatus {
    * connected.
    */
   readonly connected?: { readonly places: number; readonly sinceMs: number };
-  /** Absent in the response to a retry, and in the response of a leader that predates queues. */
+  /** Absent in the response to a retry. */
   readonly backlog?: QueueBacklog;
 }
 
@@ -99,7 +99,7 @@ export interface TargetStatusList {
   readonly overflow?: QueueBacklog;
   /** True if the list is truncated. */
   readonly isCut: boolean;
-  /** Set if the request had a scope and the leader supports it. */
+  /** Set if the request had a scope. */
   readonly usage?: QueueUsage;
 }
 

@@ -19,7 +19,7 @@ export const destinationOf = memoizeLast((task: NamespacedJob): Destination => {
   return { kind: 'worker', target, app, job: name === null ? null : { app, name } };
 });
 
-/** Returns the task's target, or null if its URL is malformed, which older versions allowed. */
+/** Returns the task's target, or null if its URL is malformed, which that of a stored task can be. */
 export const originOf = (task: NamespacedJob): string | null =>
   URL.canParse(task.callback.url) ? destinationOf(task).target : null;
 

@@ -13,9 +13,8 @@ import { FINISHED_JOBS_BACKFILL_MARKER } from './finished-job-index.ts';
 
 /**
  * A materialized view for list queries that would otherwise scan all tasks or runs. It is updated on every flush and is
- * not part of the state or its hash. Older xcron versions do not update it, so the file stores the applied index for
- * which the table is valid. If that index differs from the state's, the table is rebuilt when the file is opened for
- * writing.
+ * not part of the state or its hash. The file stores the applied index for which the table is valid. If that index
+ * differs from the state's, the table is rebuilt when the file is opened for writing.
  */
 interface DerivedTable {
   /** The name of the `meta` row that holds the applied index for which the table is valid. */

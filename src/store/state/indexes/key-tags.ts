@@ -8,8 +8,8 @@ import { encodeTaskKeyAsTag } from '../rows/row-columns.ts';
 
 /**
  * The lookup of tasks by key. The table `keys` names the task that owns a key, so only former owners need a row in
- * `tags`. That saves a random page write for each new task. Older xcron versions expect a tag for every key, so the tag
- * is omitted only if entry version 10 has written the row in `keys`, which its expiry shows (`assignTaskKey`).
+ * `tags`. That saves a random page write for each new task. The tag is omitted only if the row in `keys` was written
+ * since entry version 10, which its expiry shows (`assignTaskKey`).
  */
 
 /** Matches the rows in `keys` that stand in for a tag. */
