@@ -1,4 +1,6 @@
 import type Database from 'better-sqlite3';
+import { memoizeLast } from '../../../lib/base/memoize-last.ts';
+
 import type { ReportPeriod } from '../../../tasks/ledger/report.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
@@ -35,7 +37,7 @@ interface ReportTask<Task> {
 const DEFINITION_SQL = 'coalesce(summary, definition)';
 
 /**
- * Selects each task with the time of its only occurrence, if that has succeeded or lies outside the period. The time is
+ * Selects each task with the time of its only success, or with a time outside the period if nothing was due. The time is
  * null for any task that needs `buildOccurrenceHistory`, such as one with a ledger, a skipped time or a manual run.
  * Parsing the rows would take twice as long as searching their canonical text (`rows.ts`), in which no string can match.
  */
@@ -43,9 +45,9 @@ const TASKS_SQL = `SELECT CAST(id AS TEXT),
     CASE WHEN NOT @areKindsKnown OR id IN recurring_tasks OR instr(status, '"ledger":') OR ${DEFINITION_SQL} LIKE '%"fromMs":%'
       OR (@knownFromMs > 0 AND iif(json_valid(status), status ->> 'createdAtMs' < @knownFromMs, 1)) THEN NULL
     WHEN (due_at >= @toMs OR state = 'cancelled') AND instr(status, '"runCount":0,') THEN @toMs
-    WHEN finished_at IS NOT NULL AND instr(status, '"runCount":1,') THEN
-      (SELECT ${SCHEDULED_AT_SQL} AS at FROM executions WHERE task_id = id AND run = 1
-       AND (executions.state = 'succeeded' OR at < @fromMs)
+    WHEN finished_at < @fromMs THEN finished_at
+    WHEN state = 'completed' AND instr(status, '"runCount":1,') THEN
+      (SELECT ${SCHEDULED_AT_SQL} FROM executions WHERE task_id = id AND run = 1 AND executions.state = 'succeeded'
        AND NOT instr(document, '"shiftMs":') AND instr(document, '"trigger":') = instr(document, '"trigger":"schedule"'))
     END,
     iif(id IN listed_tasks, '', substr(${DEFINITION_SQL}, 1, instr(${DEFINITION_SQL}, '"tags":[')))
@@ -82,12 +84,15 @@ function prepareReportScan(database: Database.Database) {
     const areKindsKnown = Number(isTableComplete(database, LISTED_TASKS) && isTableComplete(database, RECURRING_TASKS));
     const rows: ReportTask<SerializedTask>[] = [];
     const sums = new Map<string, TaskSum>();
+    const startSum = (): TaskSum => ({ tasks: 0, succeeded: boundariesMs.slice(1).map(() => 0) });
+    // Jobs of one type mostly follow each other.
+    const findSum = memoizeLast((labels: string) => sums.getOrInsertComputed(labels.replace(KEY_MEMBER, ''), startSum));
     for (const [taskId, atMs, jobLabels] of step.select<Row>(TASKS_SQL, { fromMs, toMs, knownFromMs, areKindsKnown })) {
-      const day = atMs === null || atMs >= toMs ? -1 : boundariesMs.findLastIndex((startMs) => startMs <= atMs);
+      const isDue = atMs !== null && atMs >= fromMs && atMs < toMs;
+      const day = isDue ? boundariesMs.findLastIndex((startMs) => startMs <= atMs) : -1;
       if (atMs === null || (of === 'idle' && day >= 0)) rows.push({ task: readTask(taskId) });
       else {
-        const empty = (): TaskSum => ({ tasks: 0, succeeded: boundariesMs.slice(1).map(() => 0) });
-        const sum = sums.getOrInsertComputed(jobLabels.replace(KEY_MEMBER, ''), empty);
+        const sum = findSum(jobLabels);
         if (sum.tasks === 0) rows.push({ task: readTask(taskId), sum });
         sum.tasks += 1;
         if (day >= 0) sum.succeeded[day] = (sum.succeeded[day] ?? 0) + 1;
