@@ -8,8 +8,8 @@ export interface TaskDraft {
   readonly before: TaskForm;
   /** The version of the task being edited, or null for a new task. */
   readonly version: number | null;
-  /** The last request sent and its Idempotency-Key, kept in case the response was lost. */
-  readonly sent?: { readonly path: string; readonly text: string; readonly key: string } | undefined;
+  /** Set by the first save of a new task. It outlasts edits and reloads, because the response may have been lost. */
+  readonly idempotencyKey?: string | undefined;
   /** The fields whose input a reload has dropped. */
   readonly omitted?: readonly (keyof TaskForm)[] | undefined;
 }

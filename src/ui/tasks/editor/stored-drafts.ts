@@ -19,15 +19,14 @@ function mayHoldCredential(field: string, text: string): boolean {
   return text !== '' && ['headers', 'body', 'alertTo', 'alertHeaders', 'on_success'].includes(field);
 }
 
-function toStoredDraft({ form, before, version, sent, omitted = [] }: TaskDraft): StoredDraft {
+function toStoredDraft({ form, before, version, idempotencyKey, omitted = [] }: TaskDraft): StoredDraft {
   const changed = (Object.keys(form) as FormField[]).filter((field) => form[field] !== before[field]);
   const secret = changed.filter((field) => mayHoldCredential(field, form[field]));
   const kept = changed.filter((field) => !secret.includes(field));
   const pick = (from: TaskForm) =>
     Object.fromEntries(kept.flatMap((field) => (mayHoldCredential(field, from[field]) ? [] : [[field, from[field]]])));
-  const isPublic = !Object.entries(form).some(([field, text]) => mayHoldCredential(field, text));
   const missing = [...omitted.filter((field) => !changed.includes(field)), ...secret];
-  return { form: pick(form), before: pick(before), version, omitted: missing, ...(isPublic && sent && { sent }) };
+  return { form: pick(form), before: pick(before), version, omitted: missing, idempotencyKey };
 }
 
 const readStorage = (): Readonly<Record<string, StoredDraft>> =>

@@ -125,11 +125,7 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   const [wasSubmitted, setSubmitted] = useState(false);
   const [sending, setSending] = useState(false);
   const element = useRef<HTMLFormElement>(null);
-  /**
-   * The last request and its idempotency key. Resending the same request, for example after a lost response, creates
-   * only one task.
-   */
-  const sent = useRef(draft.sent);
+  const idempotencyKey = useRef(draft.idempotencyKey);
 
   const requestOf = (of: TaskDraft) =>
     task === null ? buildCreateRequest(of.form) : buildUpdateRequest(of.form, of.before);
@@ -144,11 +140,12 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
   const path = task === null ? tasks : `${tasks}/${task.id}`;
   const method = task === null ? 'POST' : 'PATCH';
   const change = (part: Partial<TaskForm>): void => {
-    const next = { ...draft, form: { ...form, ...part }, sent: undefined };
+    const next = { ...draft, form: { ...form, ...part }, idempotencyKey: idempotencyKey.current };
     storeDraft(formKey, next);
     setEditorState({ draft: next, changes, isRestored });
   };
   const startOver = (): void => {
+    idempotencyKey.current = undefined;
     storeDraft(formKey, null);
     setEditorState(initEditorState(undefined, task === null ? initial : before, draft.version));
     setFailure(null);
@@ -167,14 +164,17 @@ function Editor({ page, formKey, initial, task }: EditorProps) {
 
   /** Sends a draft. `text` is its request body. */
   const send = async (now: TaskDraft, text: string): Promise<RequestProblem | null> => {
-    const isRepeat = sent.current?.text === text && sent.current.path === path;
-    const sending = (isRepeat ? sent.current : undefined) ?? { path, text, key: randomIdempotencyKey() };
-    sent.current = sending;
-    storeDraft(formKey, { ...now, sent: sending });
+    idempotencyKey.current ??= randomIdempotencyKey();
+    storeDraft(formKey, { ...now, idempotencyKey: idempotencyKey.current });
     const headers: Record<string, string> =
-      task === null ? { 'idempotency-key': sending.key } : { 'if-match': `"${task.id}-${now.version}"` };
+      task === null ? { 'idempotency-key': idempotencyKey.current } : { 'if-match': `"${task.id}-${now.version}"` };
     const result = await writer.send<Task>(method, path, { body: text, headers });
     if (result.ok) return finishSave(result.value.id, result.value.warnings);
+    if (result.problem.code === 'idempotency_key_reused') {
+      idempotencyKey.current = undefined;
+      const detail = 'Its response was lost. Edit that task, or save again to create a second one.';
+      return { ...result.problem, title: 'An earlier save has already created a task', detail };
+    }
     return task !== null && result.problem.code === 'version_mismatch' ? resolveConflict(task.id, now) : result.problem;
   };
 

@@ -93,6 +93,22 @@ describe('the input of the task editor', () => {
     assert.deepEqual([calls.at(-1), edited.body, edited.headers.authorization], ['other', 'a=1', PASSWORD]);
   });
 
+  test('after a lost response and a reload, a save creates no second task unasked', async (t) => {
+    const { page, field, submit, client } = await openEditor(t);
+    await field('Body').fill('a=1');
+    await page.route('**/v1/tasks', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+    await Promise.all([page.waitForEvent('requestfailed', (request) => request.url().endsWith('/v1/tasks')), submit()]);
+    await page.reload();
+    await field('Body').fill('a=2');
+    await submit();
+    await page.getByText('An earlier save has already created a task').waitFor();
+    await page.reload();
+    await field('Body').fill('a=1');
+    await submit();
+    await page.waitForURL(/#\/tasks\/\d+$/);
+    assert.equal((await Array.fromAsync(client.list())).length, 2);
+  });
+
   test('all wrong fields are marked at once, and an error stays until its own field changes', async (t) => {
     const { page, field, submit, targetUrl } = await openEditor(t);
     const errors = page.locator('.field-problem');
