@@ -24,6 +24,9 @@ export interface StorageDiagnosis {
  */
 export function diagnoseStorageError(error: unknown, dataDir?: string): StorageDiagnosis | null {
   if (!(error instanceof Error)) return null;
+  // On a failing disk, closing a file can throw after the work has thrown.
+  if (error instanceof SuppressedError)
+    return diagnoseStorageError(error.suppressed, dataDir) ?? diagnoseStorageError(error.error, dataDir);
   const { message } = error;
   const addRescueAdvice = (remedy: string): string =>
     dataDir === undefined ? remedy : `${addDataDirFlag(remedy, dataDir)} ${formatRescueAdvice(dataDir)}`;

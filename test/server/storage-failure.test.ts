@@ -12,6 +12,7 @@ test('diagnoseStorageError recognizes disk errors, and returns null for bugs', (
   assert.deepEqual(diagnoseStorageError(refused), { message: 'the log is damaged', remedy: 'do this' });
   const disk = [
     new StorageFailed('fsync', new Error('x')),
+    new SuppressedError(new StorageFailed('fsync', new Error('x')), new Error('y')),
     Object.assign(new Error('disk full'), { code: 'SQLITE_FULL' }),
     Object.assign(new Error('short read'), { code: 'SQLITE_IOERR_SHORT_READ' }),
     Object.assign(new Error('no space'), { code: 'ENOSPC' }),
