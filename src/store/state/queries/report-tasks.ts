@@ -34,6 +34,8 @@ interface ReportTask<Task> {
   readonly sum?: TaskSum;
 }
 
+/** A task that is cancelled with a preclaimed run finishes up to the look-ahead before that run is due. */
+const PRECLAIM_MARGIN_MS = 60_000;
 const DEFINITION_SQL = 'coalesce(summary, definition)';
 
 /**
@@ -45,7 +47,7 @@ const TASKS_SQL = `SELECT CAST(id AS TEXT),
     CASE WHEN NOT @areKindsKnown OR id IN recurring_tasks OR instr(status, '"ledger":') OR ${DEFINITION_SQL} LIKE '%"fromMs":%'
       OR (@knownFromMs > 0 AND iif(json_valid(status), status ->> 'createdAtMs' < @knownFromMs, 1)) THEN NULL
     WHEN (due_at >= @toMs OR state = 'cancelled') AND instr(status, '"runCount":0,') THEN @toMs
-    WHEN finished_at < @fromMs THEN finished_at
+    WHEN finished_at < @fromMs - ${PRECLAIM_MARGIN_MS} THEN finished_at
     WHEN state = 'completed' AND instr(status, '"runCount":1,') THEN
       (SELECT ${SCHEDULED_AT_SQL} FROM executions WHERE task_id = id AND run = 1 AND executions.state = 'succeeded'
        AND NOT instr(document, '"shiftMs":') AND instr(document, '"trigger":') = instr(document, '"trigger":"schedule"'))
