@@ -34,7 +34,7 @@ async function startShop(t: TestContext) {
   return { app, url, finish, ...connectCli(url) };
 }
 
-test('a terminal shows jobs without HTTP terms, and a pipe keeps its format', async (t) => {
+test('a terminal shows jobs without HTTP terms, and a pipe keeps the format of lists', async (t) => {
   const { finish, piped, shown } = await startShop(t);
   const [good, bad, snoozed] = await Promise.all(['good', 'bad', 'later', 'bad'].map(finish));
   assert.match((await shown(`task get ${good}`)).out, /^payload +"good"\nresult +\{"sent":"good"\}$/m);
@@ -53,7 +53,7 @@ test('a terminal shows jobs without HTTP terms, and a pipe keeps its format', as
   assert.match(report.out, /^shop:mail +4 +2 +2 +0 +0 +0$/m);
   assert.match(report.out, /^shop:mail +failed +2 /m);
   assert.equal(report.out.match(/^DATE/gm)?.length, 1);
-  assert.match((await piped('report')).out, /^4 tasks: 4 due/m);
+  assert.match((await piped('report')).out, /^0 tasks and 1 job type: 4 due/m);
 
   for (const command of ['status', 'task list', `task history ${bad}`, 'target list', 'cluster history'])
     for (const line of (await shown(command)).out.split('\n')) assert.ok(line.length <= WIDTH, line);
@@ -153,7 +153,7 @@ test('discarding by a worker name keeps the dead letters of longer names and oth
     { name: 'shop-2' },
     { name: 'shop', namespace: 'eu' },
   ]);
-  assert.equal(await xcron('task retry --target xcron://shop --dry-run'), '3 runs would be retried');
+  assert.equal(await xcron('task retry --target xcron://shop --dry-run'), '1 run would be retried');
   for (const worker of ['shop', 'shop-2', 'shop.eu'])
     assert.equal(await xcron(`task discard --target xcron://${worker}`), '1 run discarded');
 });

@@ -75,7 +75,7 @@ test('a paused task is overdue from its first missed deadline until it succeeds,
     const task = await client.get(id);
     assert.deepEqual(
       [task?.state, task?.health, task?.health_since, task?.health_cause],
-      ['paused', 'overdue', '2027-01-01T00:01:02.000Z', { kind: 'missed_deadline', name: null }],
+      ['paused', 'overdue', '2027-01-01T00:01:02.000Z', { kind: 'missed_deadline', name: null, alerted: true }],
     );
   }
   const overdue = await report();

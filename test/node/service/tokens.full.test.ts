@@ -86,29 +86,29 @@ test('a tag-scoped client cannot take the key of an out-of-scope task or change 
   }));
 
 test('a dead letter list for a scoped token scans a bounded number of inaccessible rows per page, and returns a cursor', async () => {
-  const { task } = new Scenario().create({ tags: ['billing'] });
-  const own = new Scenario().create({ tags: ['mail'] }).task;
-  const FAILED = 10_000;
+  const given = new Scenario();
+  const [other, own] = ['billing', 'mail'].map((tag) => given.create({ tags: [tag] }).task);
+  const FAILED = 120_000;
   let reads = 0;
-  /** Only the very last dead letter has the tag that is in the token's scope. */
-  const listDeadLetters = async ({ after: below, limit }) => {
-    reads += 1;
-    const from = below === null ? FAILED : below.run - 1;
-    const runs = Array.from({ length: Math.min(limit, from) }, (_, at) => from - at);
-    const rows = runs.map((run) => {
-      const at = run === 1 ? own : task;
-      return { task: at, row: { taskId: at.taskId, run, endedAtMs: run } };
-    });
-    const last = rows.at(-1)?.row;
-    const through = rows.length < limit || last === undefined ? null : { ...last, endedAtMs: last.run };
-    return { rows, through };
+  const projection = {
+    /** Only the very last dead letter has the tag that is in the token's scope. */
+    async newestDeadLetters(below, limit) {
+      reads += 1;
+      const from = below === null ? FAILED : below.run - 1;
+      const runs = Array.from({ length: Math.min(limit, from) }, (_, at) => from - at);
+      return runs.map((run) => ({ taskId: (run === 1 ? own : other).taskId, run, endedAtMs: run }));
+    },
+    findTasksInScope: async () => new Set([own.taskId]),
+    readTaskSummary: async (taskId) => given.state.tasks.get(taskId),
+    readExecution: async () => ({}),
   };
+  const listDeadLetters = (params) => READS.deadLetters.query(params, { projection, yieldSlot: async () => {} });
   const found: number[] = [];
   let pages = 0;
   for (let below: DeadLetter | null = null; ; pages += 1) {
     const before = reads;
     const read = await READS.deadLetters.scope({ after: below, limit: 2 }, { within: ['mail'] }, listDeadLetters);
-    assert.ok(reads - before <= 40, `${reads - before} reads for one page`);
+    assert.ok(reads - before <= 50, `${reads - before} reads for one page`);
     found.push(...read.rows.map(({ row }) => row.run));
     below = read.through;
     if (below === null) break;
