@@ -8,7 +8,6 @@ import { TaskName } from '../../components/task-name.tsx';
 import { limitUrl, type TaskListFilter, targetUrl, taskListUrl } from '../../route.ts';
 import { countsAsFailed, NewestRun, RunMarks } from '../../runs/run-marks.tsx';
 import { seemsToAwaitUpstream } from '../../runs/upstream-wait.ts';
-import { isLatestFailureUnknown } from '../health-cause.ts';
 import { NextRun } from '../next-run.tsx';
 import { ScheduleText } from '../schedule-views.tsx';
 import type { TaskSelection } from './bulk.ts';
@@ -154,7 +153,7 @@ function HealthCause({ task }: { readonly task: TaskWithRuns }) {
   // A run that is still being retried, or that was stopped, has not failed.
   const lastEnded = runs.find(({ ended_at }) => ended_at !== null);
   if (kind === 'failed_runs' && (lastEnded === undefined || !countsAsFailed(lastEnded))) label = 'attempt failed';
-  if (kind === 'failed_runs' && isLatestFailureUnknown(runs)) label = 'outcome unknown';
+  if (kind === 'failed_runs' && lastEnded?.state === 'unknown') label = 'outcome unknown';
   if (name === null) return <>{kind === 'limit' ? 'group concurrency' : label}</>;
   if (kind === 'scheduling_paused') return <a href="#/jobs">job type paused</a>;
   return kind === 'limit' ? <a href={limitUrl(name)}>{`${label} ${name}`}</a> : <a href={targetUrl(name)}>{label}</a>;
