@@ -216,7 +216,7 @@ async function checkCredentials(
 }
 
 /** Checks the task secrets. Only their names are printed, never their values (invariant I11). */
-function checkSecrets(values: SettingValues, environment: CommandContext['environment']): CheckResult {
+export function checkSecrets(values: SettingValues, environment: CommandContext['environment']): CheckResult {
   const { secretsDir, signature } = values;
   const checkName = 'secrets';
   const directory = secretsDir === null ? null : resolve(secretsDir);

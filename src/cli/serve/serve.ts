@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
 import { formatConfiguration, loadPeeringSettings, type NodeFlags } from '../../server/config/configuration.ts';
@@ -41,6 +42,10 @@ export async function checkNode(
     holdsNode: hasNodeData,
   }).concat(isDryRun ? await checkFiles(configuration, environment) : []);
   for (const problem of problems) terminal.err(`xcron: ${problem}`);
+  // A node with data starts despite an unusable secret, but the callbacks that need it fail.
+  const secrets = isDryRun && (await import('./doctor.ts')).checkSecrets(configuration.values, environment);
+  if (secrets && secrets.verdict !== 'ok' && !problems.includes(secrets.message))
+    terminal.err(`xcron: warning: ${escapeControlCharacters(secrets.message)}`);
   return problems.length === 0;
 }
 

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { groupPaths } from '../../../src/store/store-layout.ts';
 import { NEVER_DUE } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
 import { startHttpTarget } from '../../node/delivery/http/test-servers.ts';
@@ -182,4 +183,28 @@ test('xcron doctor reports each malformed secret, and an unusable signing secret
   );
   assert.match(await checkSecrets({}, '--signature', 'outside'), /callbacks cannot be signed.*must be base64/);
   assert.match(await checkSecrets({ billing: key }, '--signature', 'billing'), /^ok .* billing in /);
+});
+
+test('--print-config names the secrets that a node with data could not use', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  const [data, secrets] = [join(directory, 'data'), join(directory, 'secrets')];
+  const check = (...more: string[]) =>
+    runCliInProcess(['serve', '--print-config', '--data-dir', data, '--secrets-dir', secrets, ...more]);
+  const refused = await check();
+  assert.equal(refused.code, 2);
+  assert.equal(refused.err.match(/secrets_dir .* does not exist/g)?.length, 1, refused.err);
+
+  const { log } = groupPaths(data);
+  mkdirSync(dirname(log), { recursive: true });
+  writeFileSync(log, '');
+  assert.match((await check()).err, /warning: secrets_dir .* does not exist/);
+  mkdirSync(secrets);
+  writeFileSync(join(secrets, 'token'), SECRET);
+  assert.equal((await check()).err, '');
+  assert.match((await check('--signature', 'token')).err, /warning: callbacks cannot be signed/);
+  writeFileSync(join(secrets, 'token'), Buffer.from(SECRET, 'utf16le'));
+  const { code, err } = await check();
+  assert.equal(code, 0);
+  assert.match(err, /warning: .*the secret "token" has/);
+  assert.doesNotMatch(err, /sesame/);
 });
