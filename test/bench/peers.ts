@@ -35,7 +35,7 @@ interface Setup extends Sizes {
 }
 
 /** The release that runs beside the working tree. */
-export const BASELINE = '78d94d6d';
+export const BASELINE = 'ec80bcff5';
 
 const XCRON = 'xcron';
 const CONNECTIONS = 64;
