@@ -8,7 +8,8 @@ import { stageClientPackage } from '../../ops/tools/package/client-package.ts';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { cleanEnvironment } from './clean-environment.ts';
 
-const COMMAND_TIMEOUT_MS = 120_000;
+/** Only ends a command that hangs. On a busy machine, the largest installation takes minutes. */
+const COMMAND_TIMEOUT_MS = 600_000;
 
 /** A user's project in a temporary directory, into which npm installs `xcron-client`. */
 export class ClientProject {

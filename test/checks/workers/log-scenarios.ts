@@ -4,7 +4,8 @@ import type { Scenario } from './job-scenarios.ts';
 
 /** Asserts that an attempt has the lines with which the worker programs end their log. */
 export function assertLog({ attempts }: Execution, number = 1): string {
-  const { log = '' } = attempts[number - 1] ?? {};
+  // A busy worker declines a job that reaches it late, which is no attempt of the handler.
+  const { log = '' } = attempts.filter(({ result }) => result !== 'withheld')[number - 1] ?? {};
   const text = log.replaceAll(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z /gm, '> ');
   assert.ok(text.endsWith(`> ${'é'.repeat(1_000)}[truncated]\n> attempt ${number}\n`), JSON.stringify(attempts));
   return text;

@@ -12,12 +12,11 @@ export const TYPESCRIPT_SCENARIOS: Readonly<Record<string, Scenario>> = {
     assert.equal(attempts.at(-1)?.status, 422);
   },
 
-  'a function that returns a 422 Response succeeds, with one warning': async (t, testbed, command) => {
+  'a function that returns a 422 Response gives up': async (t, testbed, command) => {
     const queue = testbed.createQueue(t, command);
-    const worker = queue.startWorker();
-    await queue.expectSingleStarts(await queue.enqueueMany(2, '/return-422'));
-    assert.equal(await worker.stop(), 0);
-    assert.equal(worker.stderr.split('\n').filter((line) => /Response/.test(line)).length, 1, worker.stderr);
+    queue.startWorker();
+    const { attempts } = await queue.expectEnd(await queue.enqueue('/return-422'), 'failed', 1);
+    assert.equal(attempts.at(-1)?.excerpt, 'the handler returned a response with status 422');
   },
 
   'tasks that are created in one tick keep their own traces': async (t, testbed, command) => {
