@@ -91,7 +91,7 @@ function Causes({ page, causes, filter, cursors, apiFilter, onDone }: CausesProp
     history.replaceState(history.state, '', paginatedUrl(failuresUrl({ ...filter, open: next }), cursors));
   };
   return (
-    <ul class="causes" aria-label="Failures">
+    <ul aria-label="Failures">
       {sortByFirstFailure(causes).map((cause) => (
         <Cause
           key={formatCauseId(cause)}

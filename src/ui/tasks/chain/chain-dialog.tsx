@@ -92,7 +92,7 @@ function Plan({ client, plan }: { readonly client: ApiClient; readonly plan: Cha
       )}
       {leftOut.length === 0 ? null : (
         <Alert kind="warn" title="Left out">
-          <ul class="chain-left-out" aria-label="Steps that are left out">
+          <ul aria-label="Steps that are left out">
             {leftOut.map((step) => (
               <li key={`${step.id} ${step.reason}`}>
                 <StepName client={client} step={step} /> {escapeBidiOverrides(step.reason)}
