@@ -35,7 +35,7 @@ export function TimeSeriesChart(props: TimeSeriesChartProps) {
   });
   const isLinked = cursor !== null && (pointUrl?.(cursor.index) ?? null) !== null;
   return (
-    <figure class="time-chart" aria-label={label}>
+    <figure class="time-chart stack-small" aria-label={label}>
       <div class={isLinked ? 'time-chart-area time-chart-linked' : 'time-chart-area'}>
         <div ref={container} class="time-chart-canvas" role="img" aria-label={summary} />
         {cursor === null || cursor.index >= props.timesMs.length ? null : <Tooltip chart={props} cursor={cursor} />}
@@ -154,7 +154,7 @@ function Tooltip({ chart, cursor }: { readonly chart: TimeSeriesChartProps; read
   const known = chart.series.filter(({ values }) => values[index] != null);
   return (
     <div
-      class={isInRightHalf ? 'time-chart-tooltip time-chart-tooltip-left' : 'time-chart-tooltip'}
+      class={`tooltip time-chart-tooltip${isInRightHalf ? ' time-chart-tooltip-left' : ''}`}
       role="tooltip"
       style={{ '--cursor-left': `${left}px` }}
     >

@@ -65,7 +65,7 @@ export function DebuggerPage({ page, inspector, banner }: DebuggerPageProps) {
   return (
     <PageLayout page={page} section="debugger">
       {banner}
-      <div class="debugger">
+      <div class="debugger stack">
         <div class="debugger-head">
           <h1>Debugger</h1>
           <Toolbar debug={debug} source={source} confirmLeave={setPendingNavigation} />

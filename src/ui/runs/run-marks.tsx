@@ -40,7 +40,7 @@ export function NewestRun({ task, ...blockers }: RunBlockers & { readonly task: 
     <time
       dateTime={newest.ended_at ?? newest.scheduled_at}
       title={`${formatDateTimeWithZone(atMs)}: ${formatRunState(newest)}`}
-      class={hasFailed(newest) ? 'run-words run-words-bad' : 'run-words'}
+      class={hasFailed(newest) ? 'run-words tone-bad' : 'run-words'}
     >
       {describeLatestRun(newest, formatRelativeTime(atMs, nowMs), blockers)}
     </time>

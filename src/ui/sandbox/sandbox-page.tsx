@@ -48,9 +48,9 @@ export function SandboxPage({ page }: { readonly page: PageContext }) {
         title="Sandbox"
         description="Three xcron nodes deliver a callback while you break them. The consensus and task code is real; networks, disks, clocks and the target are simulated."
       />
-      <nav class="ready" aria-label="Example scenarios">
+      <nav class="ready buttons" aria-label="Example scenarios">
         <span class="quiet">Watch what happens when</span>
-        <div class="ready-links">
+        <div class="ready-links buttons">
           {PRESET_SCENARIOS.map(({ name, title }) => (
             <a
               key={name}
@@ -148,7 +148,7 @@ function TargetCard({ deliveries }: { readonly deliveries: readonly Delivery[] }
       <p class="received">
         <strong class="received-count">{total}</strong> {total === 1 ? 'request' : 'requests'} received
         {duplicates === 0 ? null : (
-          <span class="received-duplicates">
+          <span class="tone-warn">
             , {duplicates} {duplicates === 1 ? 'duplicate' : 'duplicates'}
           </span>
         )}

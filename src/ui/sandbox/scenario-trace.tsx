@@ -19,7 +19,7 @@ export function ScenarioTrace({ sandbox }: { readonly sandbox: Sandbox }) {
     shown.current.lines = count;
   }, [debug, sandbox, header, lines, count]);
   return (
-    <div class="debugger">
+    <div class="debugger stack">
       <p class="quiet">
         This is the <a {...(isStandaloneFile ? {} : { href: './debug' })}>debugger</a>, with the trace of this scenario.
       </p>

@@ -127,7 +127,7 @@ function HeatMap({ taskId, days, timezone }: HeatMapProps) {
   const monthStarts = days.slice(0, -7).filter(({ date }) => date.endsWith('-01'));
   const shown = tooltip && days[tooltip.index];
   return (
-    <div ref={root} class="heat-map">
+    <div ref={root} class="heat-map stack-small">
       <fieldset ref={scroller} class="heat-map-scroller" aria-label="Days. Use the arrow keys to move between them.">
         <div class="heat-map-grid">
           {monthStarts.map(({ date, week }) => (
@@ -144,7 +144,11 @@ function HeatMap({ taskId, days, timezone }: HeatMapProps) {
         </div>
       </fieldset>
       {tooltip === undefined || shown === undefined ? null : (
-        <div class="heat-map-tooltip" role="tooltip" style={{ '--left': `${tooltip.left}px`, top: `${tooltip.top}px` }}>
+        <div
+          class="tooltip heat-map-tooltip"
+          role="tooltip"
+          style={{ '--left': `${tooltip.left}px`, top: `${tooltip.top}px` }}
+        >
           <strong>{dateFormat.format(new Date(shown.date))}</strong>
           {shown.summary}
         </div>

@@ -65,7 +65,7 @@ function TimeNote({ note, hasValues }: { readonly note: string; readonly hasValu
   const { remarks, values } = parsePreviewNote(note);
   return (
     <>
-      {remarks.length === 0 ? null : <span class="time-note small">{remarks.join('; ')}</span>}
+      {remarks.length === 0 ? null : <span class="time-note small tone-warn">{remarks.join('; ')}</span>}
       {(hasValues ? values : []).map((value) => (
         <span key={value} class="time-value mono quiet small">
           {value}

@@ -207,7 +207,7 @@ function ActorGroup(props: ActorGroupProps) {
               aria-current={selected?.kind === kind && selected.id === id}
             >
               <bdi>{escapeBidiOverrides(label)}</bdi>{' '}
-              {detail === undefined ? null : <bdi class="actor-detail">{escapeBidiOverrides(detail)}</bdi>}{' '}
+              {detail === undefined ? null : <bdi class="small quiet">{escapeBidiOverrides(detail)}</bdi>}{' '}
               {suffix === undefined ? null : <span>{suffix}</span>}{' '}
               <span class="actor-state" data-state-name={state}>
                 {state}

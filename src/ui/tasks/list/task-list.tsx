@@ -175,7 +175,7 @@ function SavedViews({ filter, health }: { readonly filter: TaskListFilter; reado
   const currentView = views.find((view) => view.address === address);
   const isKnown = currentView !== undefined || builtIn.some((view) => view.address === address);
   return (
-    <nav class="views" aria-label="Views">
+    <nav class="views buttons" aria-label="Views">
       {[...builtIn, ...views].map((view) => (
         <a
           key={view.address}

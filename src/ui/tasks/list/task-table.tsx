@@ -46,7 +46,7 @@ const columnsOf = ({ tasks, filter, selection, menuOf }: TaskTableProps): readon
         </label>
       ),
     cell: (task) => (
-      <div class="task-cell">
+      <div class="task-cell check">
         {selection === null ? null : (
           <input
             type="checkbox"
