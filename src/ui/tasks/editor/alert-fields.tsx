@@ -1,8 +1,7 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { isMailUrl } from '../../../tasks/callbacks/mail-url.ts';
-import { TASK_FIELDS } from '../../../tasks/fields/task-fields.ts';
 import { ALERT_AFTER_RUNS_MAX } from '../../../tasks/limits.ts';
-import { NOTIFICATION_FORMATS, type NotificationFormat } from '../../../tasks/notifications/format-names.ts';
+import { NOTIFICATION_FORMATS } from '../../../tasks/notifications/format-names.ts';
 import type { ApiClient } from '../../api/client.ts';
 import { Alert, ProblemAlert } from '../../components/alert.tsx';
 import { Button } from '../../components/button.tsx';
@@ -11,14 +10,17 @@ import { scopePath } from '../../components/namespace.tsx';
 import { describeAttempt } from '../../runs/run-labels.ts';
 import { ALERTS_SECTION, useDefaultRecipientLabel } from '../alert-recipient.tsx';
 import { toOnFailure } from './alert-form.ts';
-import { findErrorUnderPath } from './form-problems.ts';
 import { type AlertTest, type AlertTestResult, sendTestAlert } from './send-test-alert.ts';
-import type { FieldsProps } from './task-form.ts';
+import { bindField, type FieldsProps } from './task-form.ts';
 
 interface AlertFieldsProps extends FieldsProps {
   readonly client: ApiClient;
   readonly namespace: string;
 }
+
+const FORMAT_OPTIONS = NOTIFICATION_FORMATS.map((format) =>
+  format === 'chat' ? ([format, 'chat (Slack, Mattermost)'] as const) : format,
+);
 
 const OPTIONS = [
   ['alertRecovered', 'Also when the task recovers'],
@@ -26,7 +28,8 @@ const OPTIONS = [
 ] as const;
 
 /** The editor's Alerts section. It never tests the node's default, because the test's task would contain that URL. */
-export function AlertFields({ client, namespace, form, change, problems }: AlertFieldsProps) {
+export function AlertFields({ client, namespace, ...fields }: AlertFieldsProps) {
+  const { form, change, problems } = fields;
   const defaultLabel = useDefaultRecipientLabel();
   const { url = null, headers = {} } = toOnFailure(form) ?? {};
   const path = scopePath(namespace, 'v1/notifications/test');
@@ -51,16 +54,13 @@ export function AlertFields({ client, namespace, form, change, problems }: Alert
         value={form.alertTo}
         onValue={(value) => change({ alertTo: value })}
       />
-      {url === null ? null : <AlertOptions isMail={isMailUrl(url)} form={form} change={change} problems={problems} />}
+      {url === null ? null : <AlertOptions isMail={isMailUrl(url)} {...fields} />}
       <InputField
-        label={TASK_FIELDS.alert_after.label}
-        problem={problems['/alert_after']}
+        {...bindField(fields, 'alert_after')}
         hint={`Optional, from 1 to ${ALERT_AFTER_RUNS_MAX}. A recurring task alerts when this many scheduled runs in a row have failed. The default is 1.`}
         inputMode="numeric"
         autocomplete="off"
         placeholder="e.g. 3"
-        value={form.alert_after}
-        onValue={(value) => change({ alert_after: value })}
       />
       {/* The key discards the outcome when the tested values change. */}
       <TestButton key={JSON.stringify(test)} client={client} test={test} />
@@ -69,39 +69,23 @@ export function AlertFields({ client, namespace, form, change, problems }: Alert
 }
 
 /** Mail uses neither a format nor headers. Headers that are set stay visible, so that they can be cleared. */
-const AlertOptions = ({ isMail, form, change, problems }: FieldsProps & { readonly isMail: boolean }) => (
+const AlertOptions = ({ isMail, ...fields }: FieldsProps & { readonly isMail: boolean }) => (
   <>
-    {isMail ? null : (
-      <SelectField
-        label="Alert format"
-        problem={problems['/on_failure/format']}
-        value={form.alertFormat}
-        onValue={(value) => change({ alertFormat: value as NotificationFormat })}
-      >
-        {NOTIFICATION_FORMATS.map((format) => (
-          <option key={format} value={format}>
-            {format === 'chat' ? 'chat (Slack, Mattermost)' : format}
-          </option>
-        ))}
-      </SelectField>
-    )}
-    {isMail && form.alertHeaders === '' ? null : (
+    {isMail ? null : <SelectField {...bindField(fields, 'alertFormat')} options={FORMAT_OPTIONS} />}
+    {isMail && fields.form.alertHeaders === '' ? null : (
       <TextAreaField
-        label="Alert headers"
-        problem={findErrorUnderPath(problems, '/on_failure/headers')}
+        {...bindField(fields, 'alertHeaders')}
         hint={isMail ? 'Email does not use these headers.' : 'Optional. One header on each line.'}
         rows={2}
         spellcheck={false}
-        value={form.alertHeaders}
-        onValue={(value) => change({ alertHeaders: value })}
       />
     )}
     {OPTIONS.map(([name, label]) => (
       <label key={name}>
         <input
           type="checkbox"
-          checked={form[name] === 'on'}
-          onChange={(event) => change({ [name]: event.currentTarget.checked ? 'on' : 'off' })}
+          checked={fields.form[name] === 'on'}
+          onChange={(event) => fields.change({ [name]: event.currentTarget.checked ? 'on' : 'off' })}
         />{' '}
         {label}
       </label>

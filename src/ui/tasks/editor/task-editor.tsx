@@ -21,12 +21,13 @@ import { SchedulePreview } from '../schedule-views.tsx';
 import { AlertFields } from './alert-fields.tsx';
 import { type ConcurrentChange, keepSaveWarnings, rebaseDraft, type TaskDraft } from './draft.ts';
 import { describeDefaultTimeout, formatPolicyPlaceholder, isForWorker } from './editor-defaults.ts';
-import { type FormField, findErrorUnderPath, getFieldLabel, getFieldPath, toFormProblem } from './form-problems.ts';
+import { type FormField, findErrorUnderPath, getFieldLabel, toFormProblem } from './form-problems.ts';
 import { findScheduleSource, INHERITED_POLICIES } from './inherited-schedule.ts';
 import { NextValues } from './next-values.tsx';
 import { POLICY_FIELDS } from './policy-form.ts';
 import { restoreDraft, storeDraft } from './stored-drafts.ts';
 import {
+  bindField,
   buildCreateRequest,
   buildPreviewRequest,
   buildUpdateRequest,
@@ -337,7 +338,8 @@ interface ScheduleFieldProps extends FieldsProps {
 }
 
 /** The inputs for the schedule, the upstream tasks and the time zone, with a live preview. */
-function ScheduleField({ client, preview, form, change, problems }: ScheduleFieldProps) {
+function ScheduleField({ client, preview, ...fields }: ScheduleFieldProps) {
+  const { form, change, problems } = fields;
   const fieldErrors = preview.problem?.kind === 'refused' ? preview.problem.fields : {};
   /** A preview error that does not belong to any field. */
   const generalProblem = Object.keys(fieldErrors).length === 0 ? preview.problem : null;
@@ -347,15 +349,13 @@ function ScheduleField({ client, preview, form, change, problems }: ScheduleFiel
     <fieldset class="card form-part">
       <legend>When</legend>
       <InputField
-        label="Schedule"
+        {...bindField(fields, 'schedule')}
         problem={validateScheduleLength(form.schedule) ?? problems['/schedule'] ?? fieldErrors['/format']}
         hint="A cron expression with 5 or 6 fields, or several joined by a semicolon. Or a macro such as @daily, an interval such as @every 90s, a one-time timestamp, or @manual."
         class="input mono"
         autocomplete="off"
         spellcheck={false}
         placeholder={source === null ? 'e.g. 0 9 * * 1-5' : 'inherited from the upstream task'}
-        value={form.schedule}
-        onValue={(value) => change({ schedule: value })}
       />
       <div class="examples">
         {EXAMPLES.map(([label, schedule]) => (
@@ -365,15 +365,13 @@ function ScheduleField({ client, preview, form, change, problems }: ScheduleFiel
         ))}
       </div>
       <InputField
-        label="Runs after"
+        {...bindField(fields, 'after')}
         problem={findErrorUnderPath(problems, '/after') ?? (isSourceMissing ? 'no task has the first key' : undefined)}
         hint="Optional. The keys of recurring tasks, separated by commas. Each run waits until they have succeeded. With an empty schedule, the task inherits theirs."
         class="input mono"
         autocomplete="off"
         spellcheck={false}
         placeholder="e.g. nightly-export"
-        value={form.after}
-        onValue={(after) => change({ after })}
       />
       {source === null ? (
         <TimeZoneField
@@ -422,36 +420,25 @@ function usePreview(client: ApiClient, form: TaskForm, taskId: string | null): P
 const METHODS = ['POST', 'PUT', 'PATCH', 'GET', 'DELETE'] as const;
 
 /** The form fields for the callback request. */
-function CallbackFields({ client, form, change, problems }: FieldsProps & { readonly client: ApiClient }) {
+function CallbackFields({ client, ...fields }: FieldsProps & { readonly client: ApiClient }) {
+  const { form } = fields;
   return (
     <fieldset class="card form-part">
       <legend>Callback</legend>
       <div class="method-and-url">
-        <SelectField
-          label="Method"
-          problem={problems['/callback/method']}
-          value={form.method}
-          onValue={(value) => change({ method: value })}
-        >
-          {METHODS.map((method) => (
-            <option key={method}>{method}</option>
-          ))}
-        </SelectField>
+        <SelectField {...bindField(fields, 'method')} options={METHODS} />
         <InputField
-          label="URL"
-          problem={problems['/callback/url']}
+          {...bindField(fields, 'url')}
           hint={`To keep a token in the URL secret, store it in a file on the nodes and reference it as \${secret:NAME}.`}
           class="input mono"
           type="url"
           autocomplete="off"
           placeholder="e.g. https://example.com/hook"
-          value={form.url}
-          onValue={(value) => change({ url: value })}
         />
       </div>
       <TextAreaField
-        label="Body"
-        problem={problems['/callback/body']}
+        {...bindField(fields, 'body')}
+        problem={fields.problems['/callback/body']}
         hint={
           form.bodyFormat === 'quoted'
             ? 'This body is a JSON string. Edit it between its quotation marks.'
@@ -460,21 +447,16 @@ function CallbackFields({ client, form, change, problems }: FieldsProps & { read
         rows={4}
         spellcheck={false}
         placeholder={'e.g. {"hello": "world"}'}
-        value={form.body}
-        onValue={(value) => change({ body: value })}
       />
       <TextAreaField
-        label="Headers"
-        problem={findErrorUnderPath(problems, '/callback/headers')}
+        {...bindField(fields, 'headers')}
         hint="One header on each line, such as “x-team: billing”. Everyone who can open this page can read them."
         rows={2}
         spellcheck={false}
-        value={form.headers}
-        onValue={(value) => change({ headers: value })}
       />
-      <VariablesField form={form} change={change} problems={problems} />
+      <VariablesField {...fields} />
       {form.variables === 'off' ? null : <NextValues client={client} form={form} />}
-      <SuccessRuleField form={form} change={change} problems={problems} />
+      <SuccessRuleField {...fields} />
     </fieldset>
   );
 }
@@ -486,19 +468,17 @@ const RULE_EXAMPLES: readonly (readonly [label: string, rule: Task['success_if']
   ['accept 404 and 409', { or_status: [404, 409] }],
 ];
 
-function SuccessRuleField({ form, change, problems }: FieldsProps) {
+function SuccessRuleField(fields: FieldsProps) {
+  const { form, change } = fields;
   // A worker takes no rule. One that is set stays visible, so that it can be cleared.
   if (isForWorker(form) && form.success_if === '') return null;
   return (
     <>
       <TextAreaField
-        label="Success rule"
-        problem={findErrorUnderPath(problems, '/success_if')}
+        {...bindField(fields, 'success_if')}
         hint="Optional JSON. A 2xx response that does not meet it is retried like a 500, so a wrong rule repeats successful work."
         rows={2}
         spellcheck={false}
-        value={form.success_if}
-        onValue={(value) => change({ success_if: value })}
       />
       <div class="examples">
         {RULE_EXAMPLES.map(([label, rule]) => (
@@ -511,49 +491,25 @@ function SuccessRuleField({ form, change, problems }: FieldsProps) {
   );
 }
 
-function NameFields({
-  form,
-  change,
-  problems,
-  hasNamespaceField,
-}: FieldsProps & { readonly hasNamespaceField: boolean }) {
+function NameFields({ hasNamespaceField, ...fields }: FieldsProps & { readonly hasNamespaceField: boolean }) {
   return (
     <fieldset class="card form-part">
       <legend>Name and tags</legend>
       <div class="two">
+        <InputField {...bindField(fields, 'name')} autocomplete="off" placeholder="e.g. morning report" />
         <InputField
-          label="Name"
-          problem={problems['/name']}
-          autocomplete="off"
-          placeholder="e.g. morning report"
-          value={form.name}
-          onValue={(value) => change({ name: value })}
-        />
-        <InputField
-          label="Key"
-          problem={problems['/key']}
+          {...bindField(fields, 'key')}
           hint="Optional and unique. Other tasks name it under “Runs after”."
           autocomplete="off"
           spellcheck={false}
-          value={form.key}
-          onValue={(value) => change({ key: value })}
         />
-        <InputField
-          label="Tags"
-          problem={findErrorUnderPath(problems, '/tags')}
-          hint="Separated by commas."
-          autocomplete="off"
-          value={form.tags}
-          onValue={(value) => change({ tags: value })}
-        />
+        <InputField {...bindField(fields, 'tags')} hint="Separated by commas." autocomplete="off" />
         {hasNamespaceField ? (
           <InputField
-            label="Namespace"
-            problem={problems['/namespace']}
+            {...bindField(fields, 'namespace')}
             hint="Optional. It cannot be changed later."
             autocomplete="off"
-            value={form.namespace}
-            onValue={(value) => change({ namespace: value.trim() })}
+            onValue={(value) => fields.change({ namespace: value.trim() })}
           />
         ) : null}
       </div>
@@ -562,7 +518,8 @@ function NameFields({
 }
 
 /** The retry and delivery fields, whose defaults suit most tasks. */
-function PolicyFields({ preview, form, change, problems }: FieldsProps & { readonly preview: Preview | null }) {
+function PolicyFields({ preview, ...fields }: FieldsProps & { readonly preview: Preview | null }) {
+  const { form, change } = fields;
   const { placeholder, explanation = '' } = describeDefaultTimeout(form, preview);
   const timeoutHint = isForWorker(form)
     ? 'The lease of a worker, which its heartbeats renew.'
@@ -570,12 +527,9 @@ function PolicyFields({ preview, form, change, problems }: FieldsProps & { reado
   const policies = (['attempts', 'backoff', 'backoffMax', 'timeout'] as const).map((name) => (
     <InputField
       key={name}
-      label={getFieldLabel(name)}
-      problem={problems[getFieldPath(name)]}
+      {...bindField(fields, name)}
       hint={name === 'timeout' ? timeoutHint : undefined}
       placeholder={name === 'timeout' ? placeholder : undefined}
-      value={form[name]}
-      onValue={(value) => change({ [name]: value })}
     />
   ));
   return (
@@ -589,19 +543,17 @@ function PolicyFields({ preview, form, change, problems }: FieldsProps & { reado
         </p>
       ) : null}
       <SelectField
-        label="Delivery"
-        problem={problems['/delivery']}
+        {...bindField(fields, 'delivery')}
         hint={
           form.delivery === 'at_most_once'
             ? 'Never sent twice. If the outcome cannot be determined after a crash, the run ends as “unknown”.'
             : 'After an error, a timeout or a crash, a callback may be sent again with the same webhook-id.'
         }
-        value={form.delivery}
-        onValue={(value) => change({ delivery: value })}
-      >
-        <option value="at_least_once">at least once</option>
-        <option value="at_most_once">at most once</option>
-      </SelectField>
+        options={[
+          ['at_least_once', 'at least once'],
+          ['at_most_once', 'at most once'],
+        ]}
+      />
     </fieldset>
   );
 }
@@ -613,7 +565,8 @@ const ADVANCED_POLICY_FIELDS = POLICY_FIELDS.filter(
 const WORKER_FIELDS: readonly string[] = ['priority', 'group', 'group_concurrency'];
 
 /** The advanced policy fields. The section is expanded if any of them is set. */
-function MorePolicies({ form, change, problems }: FieldsProps) {
+function MorePolicies(fields: FieldsProps) {
+  const { form } = fields;
   // Without this state, clearing the last field that is set would collapse the section around it.
   const [isOpen, setOpen] = useState(false);
   const inherited = findScheduleSource(form) === null ? [] : INHERITED_POLICIES;
@@ -627,34 +580,20 @@ function MorePolicies({ form, change, problems }: FieldsProps) {
     <details class="card more-policies" open={isOpen || isSet} onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>Advanced: schedule, outages, limits and more</summary>
       <div class="form-part two">
-        {offered
-          .filter(({ choiceLabels }) => choiceLabels !== undefined)
-          .map(({ name, label = '', choiceLabels = {} }) => (
-            <SelectField
-              key={name}
-              label={label}
-              problem={findErrorUnderPath(problems, `/${name}`)}
-              value={form[name]}
-              onValue={(value) => change({ [name]: value })}
-            >
-              {Object.entries(choiceLabels).map(([value, meaning]) => (
-                <option key={value} value={value}>
-                  {meaning}
-                </option>
-              ))}
-            </SelectField>
-          ))}
+        {offered.map(
+          ({ name, choiceLabels }) =>
+            choiceLabels && (
+              <SelectField key={name} {...bindField(fields, name)} options={Object.entries(choiceLabels)} />
+            ),
+        )}
         {shown
           .filter(({ choiceLabels }) => choiceLabels === undefined)
           .map((policy) => (
             <InputField
               key={policy.name}
-              label={policy.label ?? ''}
-              problem={findErrorUnderPath(problems, `/${policy.name}`)}
+              {...bindField(fields, policy.name)}
               autocomplete="off"
               placeholder={formatPolicyPlaceholder(policy, form)}
-              value={form[policy.name]}
-              onValue={(value) => change({ [policy.name]: value })}
             />
           ))}
       </div>

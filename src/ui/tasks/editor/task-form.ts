@@ -5,7 +5,15 @@ import { taskPathByKey } from '../../api/task-path.ts';
 import { validateScheduleLength } from '../schedule-text.ts';
 import { toAlertForm, toOnFailure } from './alert-form.ts';
 import { toBodyInput } from './body-input.ts';
-import { type Problems, parseFormBody, validateForm } from './form-problems.ts';
+import {
+  type FormField,
+  findErrorUnderPath,
+  getFieldLabel,
+  getFieldPath,
+  type Problems,
+  parseFormBody,
+  validateForm,
+} from './form-problems.ts';
 import type { TaskForm } from './form-values.ts';
 import { formatHeaderLines, parseHeaderLines } from './header-lines.ts';
 import { findScheduleSource, namesInheritedSchedule, omitInheritedFields } from './inherited-schedule.ts';
@@ -19,6 +27,14 @@ export interface FieldsProps {
   readonly change: (part: Partial<TaskForm>) => void;
   readonly problems: Problems;
 }
+
+/** Returns the props that connect a control to one field of the form. */
+export const bindField = ({ form, change, problems }: FieldsProps, field: FormField) => ({
+  label: getFieldLabel(field),
+  problem: findErrorUnderPath(problems, getFieldPath(field)),
+  value: form[field],
+  onValue: (value: string) => change({ [field]: value }),
+});
 
 export const keepsAutomaticTimeout = ({ timeout, automaticTimeout }: TaskForm): boolean =>
   automaticTimeout !== '' && timeout.trim() === automaticTimeout;

@@ -5,7 +5,7 @@ import { SelectField } from '../../components/field.tsx';
 import { formatSentence } from '../write-warnings.tsx';
 import { isForWorker } from './editor-defaults.ts';
 import { describeLiteralPlaceholder } from './form-problems.ts';
-import type { FieldsProps } from './task-form.ts';
+import { bindField, type FieldsProps } from './task-form.ts';
 
 const toVariable = (name: string): string => `\${run.${name}}`;
 
@@ -36,7 +36,8 @@ const Reference = () => (
 );
 
 /** Selects where the variables of the callback are replaced, and names them. */
-export function VariablesField({ form, change, problems }: FieldsProps) {
+export function VariablesField(fields: FieldsProps) {
+  const { form, change, problems } = fields;
   const isOff = form.variables === 'off';
   const literal = form.confirmedVariables === form.variables ? undefined : describeLiteralPlaceholder(form);
   const problem = problems['/variables'];
@@ -45,18 +46,10 @@ export function VariablesField({ form, change, problems }: FieldsProps) {
   return (
     <>
       <SelectField
-        label="Variables"
-        problem={problem}
+        {...bindField(fields, 'variables')}
         hint={isOff ? <Example /> : <Reference />}
-        value={form.variables}
-        onValue={(variables) => change({ variables })}
-      >
-        {Object.entries(TASK_FIELDS.variables.choiceLabels).map(([value, meaning]) => (
-          <option key={value} value={value}>
-            {meaning}
-          </option>
-        ))}
-      </SelectField>
+        options={Object.entries(TASK_FIELDS.variables.choiceLabels)}
+      />
       {literal === undefined || problem !== undefined ? null : <Alert kind="warn" title={formatSentence(literal)} />}
       {(problem ?? literal)?.includes('would be sent literally') ? (
         <div class="buttons">

@@ -218,66 +218,51 @@ function listBuiltInViews(health: HealthReport | null): readonly SavedView[] {
 /** `failing` is offered only while the URL has it, because the health state has replaced it. */
 const STATES = ['failing', 'scheduled', 'paused', 'completed', 'cancelled'] as const;
 
+const TEXT_FILTERS = [
+  ['name', 'Name', 'contains …'],
+  ['tag', 'Tag', 'is …'],
+  ['target', 'Target', 'https://…'],
+  ['payload', 'Payload', 'contains …'],
+] as const;
+
 /** The filter controls of the task list. The filter is stored in the URL, and typed text is debounced. */
 function FilterBar({ filter }: { readonly filter: TaskListFilter }) {
   const [typed, setTyped] = useDebouncedFilter(filter, taskListUrl);
   return (
     <search class="task-filters">
-      <InputField
-        label="Name"
-        type="search"
-        placeholder="contains …"
-        value={typed.name}
-        onValue={(value) => setTyped({ ...typed, name: value })}
+      {TEXT_FILTERS.map(([field, label, placeholder]) => (
+        <InputField
+          key={field}
+          label={label}
+          type="search"
+          placeholder={placeholder}
+          value={typed[field]}
+          onValue={(value) => setTyped({ ...typed, [field]: value })}
+        />
+      ))}
+      <SelectField
+        label="State"
+        value={typed.state}
+        onValue={(value) => setTyped({ ...typed, state: value })}
+        options={[['', 'all'], ...STATES.filter((state) => state !== 'failing' || filter.state === state)]}
       />
-      <InputField
-        label="Tag"
-        type="search"
-        placeholder="is …"
-        value={typed.tag}
-        onValue={(value) => setTyped({ ...typed, tag: value })}
-      />
-      <InputField
-        label="Target"
-        type="search"
-        placeholder="https://…"
-        value={typed.target}
-        onValue={(value) => setTyped({ ...typed, target: value })}
-      />
-      <InputField
-        label="Payload"
-        type="search"
-        placeholder="contains …"
-        value={typed.payload}
-        onValue={(value) => setTyped({ ...typed, payload: value })}
-      />
-      <SelectField label="State" value={typed.state} onValue={(value) => setTyped({ ...typed, state: value })}>
-        <option value="">all</option>
-        {STATES.filter((state) => state !== 'failing' || filter.state === state).map((state) => (
-          <option key={state} value={state}>
-            {state}
-          </option>
-        ))}
-      </SelectField>
       <SelectField
         label="Kind"
         value={getListKind(typed)}
         onValue={(kind) => setTyped({ ...typed, ...KIND_FILTERS[kind as ListKind] })}
-      >
-        {Object.keys(KIND_FILTERS).map((kind) => (
-          <option key={kind}>{kind}</option>
-        ))}
-      </SelectField>
+        options={Object.keys(KIND_FILTERS)}
+      />
       <SelectField
         label="Order"
         disabled={typed.state === 'failing'}
         value={typed.order}
         onValue={(value) => setTyped({ ...typed, order: value })}
-      >
-        <option value="">newest first</option>
-        <option value="oldest">oldest first</option>
-        <option value="next">next run</option>
-      </SelectField>
+        options={[
+          ['', 'newest first'],
+          ['oldest', 'oldest first'],
+          ['next', 'next run'],
+        ]}
+      />
     </search>
   );
 }
