@@ -22,49 +22,27 @@ import { EditTaskPage, NewTaskPage } from './tasks/editor/task-editor.tsx';
 import { TaskList } from './tasks/list/task-list.tsx';
 import { TaskPage } from './tasks/task-page.tsx';
 
-const SECTION_BY_PAGE: Readonly<Record<Route['page'], NavSection | null>> = {
-  now: 'now',
-  tasks: 'tasks',
-  task: 'tasks',
-  run: 'tasks',
-  edit: 'tasks',
-  new: 'tasks',
-  jobs: 'jobs',
-  runs: 'runs',
-  targets: 'targets',
-  target: 'targets',
-  workers: 'workers',
-  limits: 'limits',
-  limit: 'limits',
-  calendars: 'calendars',
-  calendar: 'calendars',
-  failed: 'runs',
-  missed: 'runs',
-  cluster: 'cluster',
-  nowhere: null,
-};
-
-/** The document title of each page. Null for the pages of a single task or resource, which use its name as the title. */
-const TITLE_BY_PAGE: Readonly<Record<Route['page'], string | null>> = {
-  now: 'Overview',
-  tasks: 'Tasks',
-  task: null,
-  run: null,
-  edit: null,
-  new: 'New task',
-  jobs: 'Jobs',
-  runs: 'Runs',
-  targets: 'Targets',
-  target: null,
-  workers: 'Workers',
-  limits: 'Limits',
-  limit: null,
-  calendars: 'Calendars',
-  calendar: null,
-  failed: 'Failures',
-  missed: 'Missed',
-  cluster: 'Cluster',
-  nowhere: 'Page not found',
+/** The title is null for the pages of a single task or resource, which use its name as the document title. */
+const PAGES: Readonly<Record<Route['page'], { readonly section: NavSection | null; readonly title: string | null }>> = {
+  now: { section: 'now', title: 'Overview' },
+  tasks: { section: 'tasks', title: 'Tasks' },
+  task: { section: 'tasks', title: null },
+  run: { section: 'tasks', title: null },
+  edit: { section: 'tasks', title: null },
+  new: { section: 'tasks', title: 'New task' },
+  jobs: { section: 'jobs', title: 'Jobs' },
+  runs: { section: 'runs', title: 'Runs' },
+  targets: { section: 'targets', title: 'Targets' },
+  target: { section: 'targets', title: null },
+  workers: { section: 'workers', title: 'Workers' },
+  limits: { section: 'limits', title: 'Limits' },
+  limit: { section: 'limits', title: null },
+  calendars: { section: 'calendars', title: 'Calendars' },
+  calendar: { section: 'calendars', title: null },
+  failed: { section: 'runs', title: 'Failures' },
+  missed: { section: 'runs', title: 'Missed' },
+  cluster: { section: 'cluster', title: 'Cluster' },
+  nowhere: { section: null, title: 'Page not found' },
 };
 
 function Dashboard({ page }: { readonly page: PageContext }) {
@@ -78,7 +56,7 @@ function Dashboard({ page }: { readonly page: PageContext }) {
     return () => removeEventListener('hashchange', onHashChange);
   }, []);
   useLayoutEffect(restoreScrollPosition, [route]);
-  useTitle(TITLE_BY_PAGE[route.page]);
+  useTitle(PAGES[route.page].title);
   // Re-renders all timestamps when the user selects another time zone.
   useDisplayZone();
   // A page starts anew in another namespace, so that it never shows the data of the previous one.
@@ -87,7 +65,7 @@ function Dashboard({ page }: { readonly page: PageContext }) {
   return (
     <RoleProvider page={page}>
       <ClusterStatusProvider>
-        <PageLayout page={page} section={isWorkerPage ? 'workers' : SECTION_BY_PAGE[route.page]}>
+        <PageLayout page={page} section={isWorkerPage ? 'workers' : PAGES[route.page].section}>
           <ClusterStatusMonitor page={page} />
           <LinkedTask client={page.client} taskId={findTaskId(route)}>
             <Content key={namespace} page={page} route={route} />

@@ -25,73 +25,50 @@ export type PageCursors = readonly string[];
  */
 export const URL_CURSORS_MAX = 100;
 
-export interface TaskListFilter {
-  readonly name: string;
-  /** A task state, or `failing`. */
-  readonly state: string;
-  readonly health: string;
-  readonly tag: string;
-  /** The name of a target, as the Targets page shows it. */
-  readonly target: string;
-  readonly payload: string;
-  /** `next` sorts by the next run. Otherwise the newest tasks come first. */
-  readonly order: string;
-  /** `true` or `false` shows or hides one-time jobs. Otherwise the other filters decide. */
-  readonly jobs: string;
-  /** `true` selects schedules, and `false` one-time work. Otherwise the other filters decide. */
-  readonly recurring: string;
-}
+export type TaskListFilter = Readonly<typeof EMPTY_TASK_FILTER>;
 
-export const EMPTY_TASK_FILTER: TaskListFilter = {
+export const EMPTY_TASK_FILTER = {
   name: '',
+  /** A task state, or `failing`. */
   state: '',
   health: '',
   tag: '',
+  /** The name of a target, as the Targets page shows it. */
   target: '',
   payload: '',
+  /** `next` sorts by the next run. Otherwise the newest tasks come first. */
   order: '',
+  /** `true` or `false` shows or hides one-time jobs. Otherwise the other filters decide. */
   jobs: '',
+  /** `true` selects schedules, and `false` one-time work. Otherwise the other filters decide. */
   recurring: '',
 };
 
 export type RunView = 'runs' | 'failed' | 'missed';
 
 /** The filter that all views of the Runs page share. */
-export interface RunListFilter {
-  readonly state: string;
-  /** A task ID. */
-  readonly task: string;
-  /** A part of the task's name. */
-  readonly name: string;
-  /** A job type. `target` selects its app. */
-  readonly job: string;
-  readonly tag: string;
-  readonly target: string;
-  /** The status or the error code of the latest failed attempt. */
-  readonly reason: string;
-  /** The type of the error that its handler threw, or `-` for none. */
-  readonly error_type: string;
-  /** A duration before now, a timestamp, or `yesterday`. */
-  readonly from: string;
-  readonly to: string;
-  /** `true` includes the runs of notification tasks. */
-  readonly notifications: string;
-  /** The failure cause that is expanded to show its tasks. */
-  readonly open: string;
-}
+export type RunListFilter = Readonly<typeof EMPTY_RUN_FILTER>;
 
-export const EMPTY_RUN_FILTER: RunListFilter = {
+export const EMPTY_RUN_FILTER = {
   state: '',
+  /** A task ID. */
   task: '',
+  /** A part of the task's name. */
   name: '',
+  /** A job type. `target` selects its app. */
   job: '',
   tag: '',
   target: '',
+  /** The status or the error code of the latest failed attempt. */
   reason: '',
+  /** The type of the error that its handler threw, or `-` for none. */
   error_type: '',
+  /** A duration before now, a timestamp, or `yesterday`. */
   from: '',
   to: '',
+  /** `true` includes the runs of notification tasks. */
   notifications: '',
+  /** The failure cause that is expanded to show its tasks. */
   open: '',
 };
 
