@@ -34,10 +34,10 @@ export function CopyButton({ text, subject, showsSubject = false }: CopyButtonPr
   );
 }
 
-/** Shows a target's response verbatim, with a copy button so that users can forward it to the target's operators. */
-export const ResponseExcerpt = ({ text }: { readonly text: string }) => (
+/** Shows a text verbatim, such as a command, or a response that users forward to the target's operators. */
+export const CopyableText = ({ text, subject }: Pick<CopyButtonProps, 'text' | 'subject'>) => (
   <div class="answer-text">
     <pre class="code">{text}</pre>
-    <CopyButton text={text} subject="the text" />
+    <CopyButton text={text} subject={subject} />
   </div>
 );

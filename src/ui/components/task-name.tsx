@@ -4,3 +4,14 @@ import { escapeBidiOverrides, formatTaskLabel, type LabelledTask } from './names
 export const TaskName = ({ task }: { readonly task: LabelledTask }) => (
   <bdi>{escapeBidiOverrides(formatTaskLabel(task))}</bdi>
 );
+
+interface TaskLinkProps {
+  readonly task: LabelledTask & { readonly id: string };
+  readonly class?: string;
+}
+
+export const TaskLink = ({ task, class: style }: TaskLinkProps) => (
+  <a class={style} href={`#/tasks/${task.id}`}>
+    <TaskName task={task} />
+  </a>
+);

@@ -3,7 +3,7 @@ import type { ResponseOf } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { useSelectedNamespace } from '../components/namespace.tsx';
 import { Panel } from '../components/panel.tsx';
-import { TaskName } from '../components/task-name.tsx';
+import { TaskLink } from '../components/task-name.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { useReloadOnEvent } from '../live/live-events.ts';
 import type { PageContext } from '../page.ts';
@@ -29,9 +29,7 @@ export function NextRunsPanel({ page: { client, events } }: { readonly page: Pag
       <ol class="upcoming-runs">
         {items.map(({ task, next_run_at }) => (
           <li key={task.id}>
-            <a class="row-link" href={`#/tasks/${task.id}`}>
-              <TaskName task={task} />
-            </a>
+            <TaskLink class="row-link" task={task} />
             <Timestamp at={next_run_at} full />
           </li>
         ))}

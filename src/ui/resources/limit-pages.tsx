@@ -10,7 +10,7 @@ import { Panel } from '../components/panel.tsx';
 import { useUser } from '../components/permission.tsx';
 import { EmptyState } from '../components/placeholders.tsx';
 import { type Column, Table } from '../components/table.tsx';
-import { TaskName } from '../components/task-name.tsx';
+import { TaskLink, TaskName } from '../components/task-name.tsx';
 import { useTitle } from '../components/title.ts';
 import type { PageContext } from '../page.ts';
 import { limitUrl, runUrl } from '../route.ts';
@@ -108,14 +108,7 @@ export function LimitList({ page }: { readonly page: PageContext }) {
 }
 
 const HOLDER_COLUMNS: readonly Column<LimitResponse['holders'][number]>[] = [
-  {
-    title: 'Task',
-    cell: ({ task }) => (
-      <a class="resource-name" href={`#/tasks/${task.id}`}>
-        <TaskName task={task} />
-      </a>
-    ),
-  },
+  { title: 'Task', cell: ({ task }) => <TaskLink class="resource-name" task={task} /> },
   { title: 'Run', cell: ({ task, run }) => <a href={runUrl(task.id, run)}>Run {run}</a> },
   { title: 'Held for', isNumeric: true, cell: ({ since }) => <Age since={since} /> },
 ];

@@ -10,7 +10,7 @@ import { scopePath } from '../components/namespace.tsx';
 import { Pagination } from '../components/pagination.tsx';
 import { Panel } from '../components/panel.tsx';
 import { type Column, Table } from '../components/table.tsx';
-import { TaskName } from '../components/task-name.tsx';
+import { TaskLink } from '../components/task-name.tsx';
 import type { PageContext } from '../page.ts';
 import { RunMarks } from '../runs/run-marks.tsx';
 import { NextRun } from '../tasks/next-run.tsx';
@@ -22,14 +22,7 @@ const RECENT_RUNS = 10;
 const STATE_LABELS = { scheduled: 'Scheduled', paused: 'Paused', completed: 'Completed' };
 
 const COLUMNS: readonly Column<TaskWithRuns>[] = [
-  {
-    title: 'Task',
-    cell: (task) => (
-      <a class="resource-name" href={`#/tasks/${task.id}`}>
-        <TaskName task={task} />
-      </a>
-    ),
-  },
+  { title: 'Task', cell: (task) => <TaskLink class="resource-name" task={task} /> },
   { title: 'Health', cell: ({ health }) => <HealthBadge health={health} /> },
   {
     title: 'Callback',

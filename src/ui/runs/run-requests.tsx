@@ -5,8 +5,8 @@ import type { Attempt, RunRequest, RunWithBody, TaskWithBody } from '../api/resp
 import { CopyButton } from '../components/copy-button.tsx';
 import { Panel } from '../components/panel.tsx';
 import { formatBody } from '../tasks/editor/body-input.ts';
+import { Fact, HeadersFact, MailFacts } from '../tasks/facts.tsx';
 import { getJobPayload, JsonPanel } from '../tasks/job-panels.tsx';
-import { MailFacts } from '../tasks/mail-facts.tsx';
 import { hasMadeRequest } from './run-timeline.ts';
 
 interface RunRequestsProps {
@@ -54,7 +54,7 @@ function RequestPanel({ run, request: { sent, bodyText, attempts }, suffix }: Re
   const title = isSent ? 'Sent request' : isOpen && tried.length === 0 ? 'Pending request' : 'Request';
   // The node that was lost before a restore may have sent it.
   const isUnsent = tried.length === 0 && !attempts.some(({ error }) => error === 'restored');
-  const headers = Object.entries(sent?.headers ?? {});
+  const headers = sent?.headers ?? {};
   return (
     <Panel title={`${title}${suffix}`} icon={Send} isPadded>
       {isUnsent ? (
@@ -68,43 +68,20 @@ function RequestPanel({ run, request: { sent, bodyText, attempts }, suffix }: Re
       ) : null}
       <dl class="facts">
         {sent == null ? null : (
-          <>
-            <dt>Request</dt>
-            <dd class="mono small">
-              {sent.method} {sent.url} <CopyButton text={sent.url} subject="the URL" />
-            </dd>
-          </>
+          <Fact label="Request" isCode>
+            {sent.method} {sent.url} <CopyButton text={sent.url} subject="the URL" />
+          </Fact>
         )}
-        {headers.length === 0 ? null : (
-          <>
-            <dt>Headers</dt>
-            <dd class="mono small">
-              {headers.map(([name, value]) => (
-                <div key={name}>
-                  {name}: {value}
-                </div>
-              ))}
-            </dd>
-          </>
-        )}
+        <HeadersFact headers={headers} />
         {bodyText === null && sent == null ? null : (
-          <>
-            <dt>Body</dt>
-            <dd>
-              {bodyText === null ? 'none' : <pre class="code small">{formatBody(bodyText, sent?.headers ?? {})}</pre>}
-            </dd>
-          </>
+          <Fact label="Body">
+            {bodyText === null ? 'none' : <pre class="code small">{formatBody(bodyText, headers)}</pre>}
+          </Fact>
         )}
-        <dt>webhook-id</dt>
-        <dd class="mono small">
+        <Fact label="webhook-id" isCode>
           {run.id} <CopyButton text={run.id} subject="the webhook-id" />
-        </dd>
-        {sent == null ? null : (
-          <>
-            <dt>Task</dt>
-            <dd>version {sent.task_version}</dd>
-          </>
-        )}
+        </Fact>
+        {sent == null ? null : <Fact label="Task">version {sent.task_version}</Fact>}
       </dl>
     </Panel>
   );

@@ -5,7 +5,7 @@ import { Badge } from '../components/badge.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { formatDateTime } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
-import { TaskName } from '../components/task-name.tsx';
+import { TaskLink } from '../components/task-name.tsx';
 import { formatDisplayZoneName } from '../components/time-zone.ts';
 import { useNow } from '../components/timestamp.tsx';
 import { runUrl, targetUrl } from '../route.ts';
@@ -58,9 +58,7 @@ export const TASK_COLUMN: Column<TaskRow> = {
   title: 'Task',
   cell: ({ task, job }) => (
     <>
-      <a class="run-table-task" href={`#/tasks/${task.id}`}>
-        <TaskName task={task} />
-      </a>
+      <TaskLink class="run-table-task" task={task} />
       <Excerpt text={job?.key ?? job?.payload} />
     </>
   ),

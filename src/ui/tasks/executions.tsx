@@ -2,7 +2,7 @@ import { formatDuration } from '../../lib/text/format-duration.ts';
 import { describeWorker } from '../../tasks/runs/attempt-errors.ts';
 import type { Attempt, Execution } from '../api/responses.ts';
 import { Badge, StateBadge } from '../components/badge.tsx';
-import { ResponseExcerpt } from '../components/copy-button.tsx';
+import { CopyableText } from '../components/copy-button.tsx';
 import { Timestamp } from '../components/timestamp.tsx';
 import { describeSendTime } from '../runs/run-delays.ts';
 import {
@@ -141,22 +141,19 @@ function AttemptItem({ attempt, previous, isJob }: AttemptItemProps) {
         )}
         {/* Hides the last progress report of a successful job, which would make the job look unfinished. */}
         {attempt.report == null || attempt.result === 'succeeded' ? null : <Report report={attempt.report} />}
-        {attempt.log === undefined ? null : (
-          <details class="excerpt" open>
-            <summary class="small">Log</summary>
-            <ResponseExcerpt text={attempt.log} />
-          </details>
-        )}
-        {text === '' ? null : (
-          <details class="excerpt" open>
-            <summary class="small">{isJob ? 'Error' : formatExcerptTitle(attempt)}</summary>
-            <ResponseExcerpt text={text} />
-          </details>
-        )}
+        {attempt.log === undefined ? null : <AttemptText title="Log" text={attempt.log} />}
+        {text === '' ? null : <AttemptText title={isJob ? 'Error' : formatExcerptTitle(attempt)} text={text} />}
       </div>
     </li>
   );
 }
+
+const AttemptText = ({ title, text }: { readonly title: string; readonly text: string }) => (
+  <details class="excerpt" open>
+    <summary class="small">{title}</summary>
+    <CopyableText text={text} subject="the text" />
+  </details>
+);
 
 /** The progress that the target has reported, with its message. */
 function Report({ report }: { readonly report: NonNullable<Attempt['report']> }) {

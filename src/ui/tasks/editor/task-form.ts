@@ -1,3 +1,4 @@
+import { shellQuote } from '../../../lib/text/shell-quote.ts';
 import { TIMING_FIELDS } from '../../../tasks/fields/task-fields.ts';
 import type { QueryParams } from '../../api/client.ts';
 import type { TaskWithBody } from '../../api/responses.ts';
@@ -244,13 +245,10 @@ export interface CurlRequest {
 
 export function formatCurlCommand({ method, url, headers, body, signedIn }: CurlRequest): string {
   const lines = [
-    `curl${method === 'POST' ? '' : ` -X ${method}`} ${quote(url)}`,
+    `curl${method === 'POST' ? '' : ` -X ${method}`} ${shellQuote(url)}`,
     ...(signedIn ? ['-H "authorization: Bearer $XCRON_API_TOKEN"'] : []),
-    ...Object.entries(headers).map(([name, value]) => `-H ${quote(`${name}: ${value}`)}`),
-    `-d ${quote(body)}`,
+    ...Object.entries(headers).map(([name, value]) => `-H ${shellQuote(`${name}: ${value}`)}`),
+    `-d ${shellQuote(body)}`,
   ];
   return lines.join(' \\\n  ');
 }
-
-/** Quotes a text for a POSIX shell. Between single quotes, only the single quote itself is special. */
-const quote = (text: string): string => (/^[\w:/.@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);

@@ -142,40 +142,31 @@ function formatRunLabel(task: TaskWithRuns): string {
 }
 
 /** The action menu of one row in the task list. */
-export const RowMenu = ({ task, act }: RowMenuProps) => (
-  <Menu label={`Actions: ${isolateBidi(formatTaskLabel(task))}`}>
-    {task.state === 'scheduled' || task.state === 'completed' ? (
-      <Button kind="plain" onClick={() => act('run')}>
-        {formatRunLabel(task)}
-      </Button>
-    ) : null}
-    {task.state === 'scheduled' ? (
-      <Button kind="plain" onClick={() => act('pause')}>
-        Pause
-      </Button>
-    ) : null}
-    {task.state === 'paused' ? (
-      <Button kind="plain" onClick={() => act('resume')}>
-        Resume
-      </Button>
-    ) : null}
-    {task.state === 'cancelled' && parseOneOffScheduleMs(task.schedule) === null ? (
-      <Button kind="plain" onClick={() => act('restore')}>
-        Restore
-      </Button>
-    ) : null}
-    {task.finished_at === null ? (
-      <a class="button button-plain" href={`#/tasks/${task.id}/edit`}>
-        Edit
+export function RowMenu({ task, act }: RowMenuProps) {
+  const { id, state } = task;
+  const isOpen = task.finished_at === null;
+  const renderAction = (verb: BulkAction, label: string) => (
+    <Button kind="plain" onClick={() => act(verb)}>
+      {label}
+    </Button>
+  );
+  return (
+    <Menu label={`Actions: ${isolateBidi(formatTaskLabel(task))}`}>
+      {state === 'scheduled' || state === 'completed' ? renderAction('run', formatRunLabel(task)) : null}
+      {state === 'scheduled' ? renderAction('pause', 'Pause') : null}
+      {state === 'paused' ? renderAction('resume', 'Resume') : null}
+      {state === 'cancelled' && parseOneOffScheduleMs(task.schedule) === null
+        ? renderAction('restore', 'Restore')
+        : null}
+      {isOpen ? (
+        <a class="button button-plain" href={`#/tasks/${id}/edit`}>
+          Edit
+        </a>
+      ) : null}
+      <a class="button button-plain" href={`#/new?like=${id}`}>
+        Duplicate
       </a>
-    ) : null}
-    <a class="button button-plain" href={`#/new?like=${task.id}`}>
-      Duplicate
-    </a>
-    {task.finished_at === null ? (
-      <Button kind="plain" onClick={() => act('cancel')}>
-        Cancel
-      </Button>
-    ) : null}
-  </Menu>
-);
+      {isOpen ? renderAction('cancel', 'Cancel') : null}
+    </Menu>
+  );
+}

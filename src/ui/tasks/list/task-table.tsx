@@ -4,7 +4,7 @@ import { TaskStateBadge } from '../../components/badge.tsx';
 import { HealthBadge } from '../../components/health-badge.tsx';
 import { escapeBidiOverrides, formatTaskLabel, isolateBidi } from '../../components/names.ts';
 import { type Column, Table } from '../../components/table.tsx';
-import { TaskName } from '../../components/task-name.tsx';
+import { TaskLink } from '../../components/task-name.tsx';
 import { limitUrl, type TaskListFilter, targetUrl, taskListUrl } from '../../route.ts';
 import { countsAsFailed, NewestRun, RunMarks } from '../../runs/run-marks.tsx';
 import { seemsToAwaitUpstream } from '../../runs/upstream-wait.ts';
@@ -57,9 +57,7 @@ const columnsOf = ({ tasks, filter, selection, menuOf }: TaskTableProps): readon
         )}
         <div>
           <div class="task-name">
-            <a href={`#/tasks/${task.id}`}>
-              <TaskName task={task} />
-            </a>
+            <TaskLink task={task} />
             {task.tags.map((tag) => (
               <a key={tag} class="tag" href={taskListUrl({ tag })}>
                 {tag}
