@@ -6,7 +6,7 @@ import { formatDateTime, formatDateTimeWithZone } from '../components/relative-t
 import { type Column, Table } from '../components/table.tsx';
 import { formatDisplayZoneName, useDisplayZone } from '../components/time-zone.ts';
 import { type ChartData, type ChartUnit, computeFullRange, snapRange, type TimeRange } from './chart-data.ts';
-import { buildPlotOptions, type ChartCursor, toPlotData } from './uplot-options.ts';
+import { buildPlotOptions, type ChartCursor, type PlotListeners, toPlotData } from './uplot-options.ts';
 
 export interface TimeSeriesChartProps extends ChartData {
   /** The name of the chart for screen readers. The surrounding panel shows the visible title. */
@@ -71,9 +71,7 @@ export function TimeSeriesChart(props: TimeSeriesChartProps) {
   );
 }
 
-interface ChartListeners {
-  onCursor(cursor: ChartCursor | null): void;
-  onSelect(range: TimeRange): void;
+interface ChartListeners extends PlotListeners {
   onPick(index: number): void;
 }
 

@@ -20,7 +20,7 @@ export interface ChartCursor {
   readonly isInRightHalf: boolean;
 }
 
-interface PlotListeners {
+export interface PlotListeners {
   onCursor(cursor: ChartCursor | null): void;
   onSelect(range: TimeRange): void;
 }

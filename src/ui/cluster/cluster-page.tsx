@@ -84,7 +84,12 @@ export function ClusterPage({ page }: { readonly page: PageContext }) {
                 mayOperate ? <AddMemberForm onOperation={setOperation} command={value.join_command} /> : undefined
               }
             >
-              <Members cluster={value} isCurrent={problem === null} onOperation={setOperation} />
+              <Table
+                label="Members"
+                columns={buildMemberColumns({ cluster: value, isCurrent: problem === null, onOperation: setOperation })}
+                rows={value.members}
+                keyOf={(member) => member.instance}
+              />
             </Panel>
           </>
         )}
@@ -216,22 +221,7 @@ interface MembersProps {
   readonly onOperation: (operation: ClusterOperation) => void;
 }
 
-function Members({ cluster, isCurrent, onOperation }: MembersProps) {
-  return (
-    <Table
-      label="Members"
-      columns={columnsOf(cluster, isCurrent, onOperation)}
-      rows={cluster.members}
-      keyOf={(member) => member.instance}
-    />
-  );
-}
-
-const columnsOf = (
-  cluster: ClusterResponse,
-  isCurrent: boolean,
-  onOperation: MembersProps['onOperation'],
-): readonly Column<MemberResponse>[] => [
+const buildMemberColumns = ({ cluster, isCurrent, onOperation }: MembersProps): readonly Column<MemberResponse>[] => [
   {
     title: 'Node',
     cell: (member) => (

@@ -42,27 +42,19 @@ export function findDownTarget(task: Task, { targets }: DownTargetList): Target 
 }
 
 /** Explains on a task's page that its runs are waiting for a target that is down or recovering. */
-export function TargetDownAlert({
-  page,
-  target,
-  onDone,
-}: {
-  readonly page: PageContext;
-  readonly target: Target;
-  readonly onDone: () => void;
-}) {
+export function TargetDownAlert({ client, target, onDone }: DownTargetProps) {
   const nowMs = useNow();
   return (
     <Alert kind="warn" title={`${formatTargetName(target)} ${describeOutage(target, nowMs)}`}>
       {target.state === 'down'
         ? 'Queued runs will be sent when the target recovers.'
         : 'Queued runs are being sent now.'}{' '}
-      <RetryTargetButton client={page.client} target={target} onDone={onDone} />
+      <RetryTargetButton client={client} target={target} onDone={onDone} />
     </Alert>
   );
 }
 
-interface RetryTargetButtonProps {
+interface DownTargetProps {
   readonly client: ApiClient;
   readonly target: Target;
   readonly onDone: () => void;
@@ -72,7 +64,7 @@ interface RetryTargetButtonProps {
  * Probes a down target immediately. If the target responds, it disappears from the page; otherwise the time of the last
  * probe is shown.
  */
-function RetryTargetButton({ client, target, onDone }: RetryTargetButtonProps) {
+function RetryTargetButton({ client, target, onDone }: DownTargetProps) {
   const [triedAt, setTriedAt] = useState<string | null>(null);
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   // A probe cannot help a disconnected worker, which has to reconnect by itself.

@@ -81,12 +81,7 @@ export function DebuggerPage({ page, inspector, banner }: DebuggerPageProps) {
           <module.OpenTrace client={page.client} debug={debug} past={source === 'past' ? past : null} />
         ) : null}
         {pendingNavigation === null ? null : (
-          <LeaveDialog
-            debug={debug}
-            pendingNavigation={pendingNavigation}
-            onClose={() => setPendingNavigation(null)}
-            save={() => save(debug)}
-          />
+          <LeaveDialog debug={debug} pendingNavigation={pendingNavigation} onClose={() => setPendingNavigation(null)} />
         )}
       </div>
     </PageLayout>
@@ -172,17 +167,16 @@ interface LeaveDialogProps {
   readonly debug: Debugger;
   readonly pendingNavigation: PendingNavigation;
   readonly onClose: () => void;
-  readonly save: () => void;
 }
 
-function LeaveDialog({ debug, pendingNavigation: { confirmLabel, proceed }, onClose, save }: LeaveDialogProps) {
+function LeaveDialog({ debug, pendingNavigation: { confirmLabel, proceed }, onClose }: LeaveDialogProps) {
   const warning = describeUnsavedWork(debug);
   return (
     <Dialog title={warning?.title ?? 'The trace is saved'} onClose={onClose}>
       {warning === null ? null : <p>{warning.message}</p>}
       <div class="buttons">
         <Button onClick={onClose}>Back</Button>
-        {debug.unsavedLines === 0 ? null : <Button onClick={save}>Save first</Button>}
+        {debug.unsavedLines === 0 ? null : <Button onClick={() => save(debug)}>Save first</Button>}
         <Button
           kind="main"
           onClick={() => {

@@ -16,8 +16,6 @@ interface ActorPanelProps {
   readonly actor: ActorRef;
   readonly title: ComponentChildren;
   readonly views: readonly ActorView[];
-  /** The machine that the URL selects. */
-  readonly machine: string | null;
   /** The latest request failed, so the views may be outdated. */
   readonly isOutdated?: boolean;
   /** Links to related pages. */
@@ -25,11 +23,11 @@ interface ActorPanelProps {
 }
 
 /** An actor of the cluster. The URL fragment selects one of its machines, and an event with `at` and `offset`. */
-export function ActorPanel({ actor, title, views, machine, isOutdated, children }: ActorPanelProps) {
+export function ActorPanel({ actor, title, views, isOutdated, children }: ActorPanelProps) {
   const hash = useHash();
   const fields = parseFragment(hash);
   const isStale = isLeaderless(useLastKnownStatus()) && actor.kind !== 'node';
-  const view = views.find((one) => one.machine === machine) ?? views[0];
+  const view = views.find((one) => one.machine === fields.get('machine')) ?? views[0];
   if (view === undefined) return null;
   const hasSelection = fields.has('at') || fields.has('offset');
   const index = hasSelection

@@ -87,7 +87,7 @@ export function NodeActor({
   const views = buildNodeViews(member, lastSeen.current, history).map((view) =>
     member.status === 'ok' ? { ...view, events: isLoaded ? view.events : [], eventsNote: note } : view,
   );
-  return <ActorPanel actor={actor} title={`Node ${actor.id}`} views={views} machine={link.machine} />;
+  return <ActorPanel actor={actor} title={`Node ${actor.id}`} views={views} />;
 }
 
 /** The trace of one machine has only its steps and transitions. */
@@ -134,7 +134,7 @@ function useLiveNote(
   return queued == null && task !== null && run !== null ? describeOpenAttempt(run, task, sender, Date.now()) : null;
 }
 
-export function TaskActor({ page, actor, link }: ActorProps) {
+export function TaskActor({ page, actor }: ActorProps) {
   const path = `v1/tasks/${actor.id}`;
   const task = useFetch<Task>(page.client, path, {}, FALLBACK_INTERVAL_MS);
   const records = useFetch<ResponseOf<'listTaskEvents'>>(page.client, `${path}/events`, {}, FALLBACK_INTERVAL_MS);
@@ -156,7 +156,6 @@ export function TaskActor({ page, actor, link }: ActorProps) {
       actor={actor}
       title={<TaskName task={task.value} />}
       views={[{ ...view, liveNote: task.value.state === 'scheduled' ? note : null }]}
-      machine={link.machine}
       isOutdated={task.problem !== null}
     >
       <a href={`./#/tasks/${actor.id}`}>Task page</a>
@@ -198,7 +197,7 @@ export function RunActor({ page, actor, link }: ActorProps<Extract<ActorRef, { k
     </>
   );
   return (
-    <ActorPanel actor={actor} title={title} views={views} machine={link.machine} isOutdated={run.problem !== null}>
+    <ActorPanel actor={actor} title={title} views={views} isOutdated={run.problem !== null}>
       <a href={`./${runUrl(actor.taskId, actor.run)}`}>Run page</a>
     </ActorPanel>
   );
@@ -211,7 +210,7 @@ function useReloadOnTaskEvent({ events }: PageContext, taskId: string, requests:
   useReloadOnEvent(events, ({ task_id }) => task_id === taskId, reload, RELOAD_THROTTLE_MS);
 }
 
-export function TargetActor({ actor, link, targets }: ActorProps & { readonly targets: FetchState<TargetStates> }) {
+export function TargetActor({ actor, targets }: ActorProps & { readonly targets: FetchState<TargetStates> }) {
   const history = useRef<{ readonly state: Target['state']; readonly events: readonly ActorEvent[] } | null>(null);
   const hash = useHash();
   if (targets.value === null) return <ActorPlaceholder problem={targets.problem} />;
@@ -229,13 +228,7 @@ export function TargetActor({ actor, link, targets }: ActorProps & { readonly ta
     history.current = { ...history.current, events: addLinkedEvent(history.current.events, hash) };
   const view = buildTargetView(actor.id, targets.value, history.current?.events ?? []);
   return (
-    <ActorPanel
-      actor={actor}
-      title={actor.id}
-      views={[view]}
-      machine={link.machine}
-      isOutdated={targets.problem !== null}
-    >
+    <ActorPanel actor={actor} title={actor.id} views={[view]} isOutdated={targets.problem !== null}>
       <a href={`./${targetUrl(target?.target ?? actor.id)}`}>Target page</a>
     </ActorPanel>
   );

@@ -56,18 +56,14 @@ const listLanes = (nodes: NarratedMoment['nodes'], hasTarget: boolean): readonly
 ];
 
 function LaneLines({ lanes }: { readonly lanes: readonly Lane[] }) {
-  return (
-    <>
-      {lanes.map(({ name, style, isCutOff }, nth) => (
-        <span
-          key={name}
-          class={`lane-line look-${style}${isCutOff ? ' lane-cut' : ''}`}
-          style={{ '--nth': nth }}
-          aria-hidden="true"
-        />
-      ))}
-    </>
-  );
+  return lanes.map(({ name, style, isCutOff }, nth) => (
+    <span
+      key={name}
+      class={`lane-line look-${style}${isCutOff ? ' lane-cut' : ''}`}
+      style={{ '--nth': nth }}
+      aria-hidden="true"
+    />
+  ));
 }
 
 interface MomentRowProps {

@@ -207,15 +207,11 @@ interface LabelsProps {
 function Labels({ lines, taken }: LabelsProps) {
   const classOf = (event: string | null): string | undefined =>
     taken.some((transition) => transition.event === event) ? 'statechart-label-taken' : undefined;
-  return (
-    <>
-      {lines.map(({ event, text, x, y }) => (
-        <text key={`${event} ${text}`} x={x} y={y} class={classOf(event)}>
-          {text}
-        </text>
-      ))}
-    </>
-  );
+  return lines.map(({ event, text, x, y }) => (
+    <text key={`${event} ${text}`} x={x} y={y} class={classOf(event)}>
+      {text}
+    </text>
+  ));
 }
 
 /** Lets the user pan a large diagram by dragging it. */
