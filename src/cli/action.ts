@@ -14,6 +14,15 @@ export type CommandAction = (context: CommandContext) => Promise<ExitCode>;
 /** Runs a command handler and stores its exit code, because commander discards the return value of an action. */
 export type ActionRunner = (action: CommandAction) => Promise<void>;
 
+/** A handler that takes the arguments of its command, then the options, and then the context. */
+type Handler<Inputs extends unknown[]> = (...parameters: [...Inputs, CommandContext]) => Promise<ExitCode>;
+
+/** Returns a commander action that loads a handler and runs it. commander passes the command last, which is dropped. */
+export const createAction =
+  <Inputs extends unknown[]>(run: ActionRunner, load: () => Promise<Handler<Inputs>>) =>
+  (...given: unknown[]): Promise<void> =>
+    run(async (context) => (await load())(...(given.slice(0, -1) as Inputs), context));
+
 /** The exit codes of the CLI. Scripts rely on them, so they must never be renumbered. */
 export const EXIT_CODES = {
   done: 0,

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
-import type { ActionRunner } from './action.ts';
+import { type ActionRunner, createAction } from './action.ts';
 import { addSettingOptions } from './serve/node-commands.ts';
-import type { WaitFlags } from './wait.ts';
 
 export function addWaitCommand(program: Command, run: ActionRunner): void {
   addSettingOptions(program.command('wait'), { isHidden: true })
@@ -11,5 +10,5 @@ export function addWaitCommand(program: Command, run: ActionRunner): void {
       'after',
       '\nThe address, token and CA come from the settings of "xcron serve", which this command also takes.',
     )
-    .action((flags: WaitFlags) => run(async (context) => (await import('./wait.ts')).runWait(flags, context)));
+    .action(createAction(run, async () => (await import('./wait.ts')).runWait));
 }

@@ -13,7 +13,7 @@ import { printUsageError } from './client/server-options.ts';
 import { locateOwnNode, type OwnNode } from './serve/own-node.ts';
 import { loadConfigurationOrReport } from './serve/print-problems.ts';
 
-export type WaitFlags = NodeFlags & { readonly timeout: string };
+type WaitFlags = NodeFlags & { readonly timeout: string };
 
 type Readiness =
   | { readonly kind: 'ready'; readonly warnings: readonly string[] }

@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { ActionRunner } from '../action.ts';
+import { type ActionRunner, createAction } from '../action.ts';
 import { addTaskServerOptions } from '../client/server-options.ts';
-import type { ApplyOptions } from './apply.ts';
 import type { ExportOptions } from './export.ts';
 
 export function addApplyCommands(program: Command, run: ActionRunner): void {
@@ -30,9 +29,7 @@ A file is a list of tasks. Each has a "key", which identifies it when the file i
 
 "defaults" next to "tasks" holds fields that all tasks share, and "namespace" is equivalent to --namespace. A file can also hold calendars and settings, as "xcron export --all" prints them. If any entry is invalid, nothing is changed. A task whose instant has passed is reported and skipped.`,
     )
-    .action((files: readonly string[], options: ApplyOptions) =>
-      run(async (context) => (await import('./apply.ts')).applyTaskFiles(files, options, context)),
-    );
+    .action(createAction(run, async () => (await import('./apply.ts')).applyTaskFiles));
 
   addTaskServerOptions(program.command('export'))
     .description('print the tasks of a node as a file for "xcron apply"')

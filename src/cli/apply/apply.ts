@@ -14,7 +14,7 @@ import { type FileSection, parseTaskFile, type TaskFileEntry } from './task-file
 import { orderTasks } from './task-links.ts';
 import { executeTaskPlan, type PlanOptions, planTasks } from './task-plan.ts';
 
-export interface ApplyOptions extends ServerOptions, PlanOptions {
+interface ApplyOptions extends ServerOptions, PlanOptions {
   readonly set?: string;
 }
 

@@ -27,7 +27,7 @@ import { type ImportSource, readImportSources } from './import-sources.ts';
 import { findSystemTimeZone } from './system-time-zone.ts';
 import { addTasksToSet, createImportedTasks, pruneRemovedTasks } from './write-tasks.ts';
 
-export interface ImportOptions extends OutputOptions, Omit<ImportTaskSettings, 'set' | 'url'> {
+interface ImportOptions extends OutputOptions, Omit<ImportTaskSettings, 'set' | 'url'> {
   readonly url?: string;
   readonly set?: string;
   readonly users?: boolean;

@@ -9,7 +9,7 @@ import { toJobFilter } from '../tasks/filter-options.ts';
 import { readBodyOption } from '../tasks/task-request.ts';
 import { describeOutcome } from '../tasks/terminal-views.ts';
 
-export interface EnqueueOptions
+interface EnqueueOptions
   extends OutputOptions,
     Readonly<Partial<Record<'data' | 'key' | 'group' | 'groupConcurrency' | 'delay' | 'url', string>>> {
   readonly wait?: true;

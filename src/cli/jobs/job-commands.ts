@@ -1,10 +1,9 @@
 import type { Command } from 'commander';
-import type { ActionRunner } from '../action.ts';
+import { type ActionRunner, createAction } from '../action.ts';
 import { addTaskServerOptions, type OutputOptions } from '../client/server-options.ts';
 import { runAdminOperation } from '../cluster/cluster-commands.ts';
 import type { TaskFilterOptions } from '../tasks/bulk-change.ts';
 import { addJobFilterOptions, requireJobType, toJobFilter } from '../tasks/filter-options.ts';
-import type { EnqueueOptions } from './enqueue.ts';
 
 export function addJobCommands(program: Command, run: ActionRunner): void {
   const jobs = program.command('job').description('list, enqueue and operate jobs by their type');
@@ -16,9 +15,7 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
   add('list', 'list the job types with their counts')
     .argument('[APP]', 'only the job types of this app')
     .option('--json', "print the API's JSON")
-    .action((app: string | undefined, options: OutputOptions) =>
-      run(async (context) => (await import('./job-types.ts')).listJobTypes(app, options, context)),
-    );
+    .action(createAction(run, async () => (await import('./job-types.ts')).listJobTypes));
 
   addForType('enqueue', 'enqueue one job')
     .option('--data <JSON>', 'the payload: JSON, or other text as a string; @FILE reads a file, @- standard input')
@@ -32,9 +29,7 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
     .option('--url <URL>', 'send the job to this endpoint instead of a worker')
     .option('--wait', 'wait for the job and print its result; exit with 5 if it fails')
     .option('--json', "print the API's JSON")
-    .action((job: string, options: EnqueueOptions) =>
-      run(async (context) => (await import('./enqueue.ts')).enqueueJob(job, options, context)),
-    );
+    .action(createAction(run, async () => (await import('./enqueue.ts')).enqueueJob));
 
   for (const [action, description] of [
     ['pause', 'pause a job type; new jobs are accepted and wait'],

@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { ActionRunner } from '../action.ts';
+import { type ActionRunner, createAction } from '../action.ts';
 import { addTaskServerOptions } from '../client/server-options.ts';
-import type { ReportOptions } from './report.ts';
 
 export function addReportCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('report'))
@@ -24,7 +23,5 @@ were removed are not covered.
 Example:
   xcron report --since 2027-03-01 --until 2027-03-31 --tag billing --csv > march.csv`,
     )
-    .action((options: ReportOptions) =>
-      run(async (context) => (await import('./report.ts')).printReport(options, context)),
-    );
+    .action(createAction(run, async () => (await import('./report.ts')).printReport));
 }

@@ -18,7 +18,7 @@ import {
   type TaskReport,
 } from './report-table.ts';
 
-export interface ReportOptions extends OutputOptions {
+interface ReportOptions extends OutputOptions {
   readonly since: string;
   readonly until?: string;
   readonly timezone?: string;

@@ -40,7 +40,7 @@ export async function runBackup(dataDir: string, terminal: Terminal, file: strin
   });
 }
 
-export interface RestoreFlags extends StoreFlags {
+interface RestoreFlags extends StoreFlags {
   readonly nodeId?: string;
   readonly paused?: true;
   readonly nothingRanSinceBackup?: true;

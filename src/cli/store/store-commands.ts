@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import { SETTINGS, type SettingName, toCliFlag, toEnvVarName } from '../../server/config/settings.ts';
-import type { ActionRunner } from '../action.ts';
-import type { RestoreFlags } from './store-backup.ts';
+import { type ActionRunner, createAction } from '../action.ts';
 import type { StoreAction, StoreFlags } from './store-settings.ts';
 
 const loadMaintenance = () => import('./store-maintenance.ts');
@@ -78,9 +77,7 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     .addOption(bucketOption('backupS3Endpoint', 'URL'))
     .addOption(bucketOption('backupS3Region', 'REGION'))
     .addOption(bucketOption('backupS3Addressing', 'NAME'))
-    .action((file: string, options: RestoreFlags) =>
-      run(async (context) => (await loadBackup()).runRestore(file, options, context)),
-    );
+    .action(createAction(run, async () => (await loadBackup()).runRestore));
   addSubcommand(
     'force-new-cluster',
     'make this node the only voter of a new cluster; changes that never reached it are lost',

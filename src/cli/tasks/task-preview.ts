@@ -8,7 +8,7 @@ import { printWriteEffects } from '../client/write-effects.ts';
 import { readFieldOptions } from './field-options.ts';
 import type { TaskFieldOptions } from './task-request.ts';
 
-export interface PreviewOptions extends OutputOptions, Pick<TaskFieldOptions, 'timezone' | 'dst'> {
+interface PreviewOptions extends OutputOptions, Pick<TaskFieldOptions, 'timezone' | 'dst'> {
   readonly count?: number;
   readonly from?: string;
 }

@@ -14,7 +14,7 @@ import { buildTaskPath } from '../client/task-requests.ts';
 import { printWriteEffects } from '../client/write-effects.ts';
 import { buildTaskRequestBody, type TaskFieldOptions } from './task-request.ts';
 
-export interface CreateOptions extends OutputOptions, TaskFieldOptions {
+interface CreateOptions extends OutputOptions, TaskFieldOptions {
   readonly idempotencyKey?: string;
   readonly after?: readonly string[];
 }
@@ -52,7 +52,7 @@ export async function createTask(options: CreateOptions, context: CommandContext
   });
 }
 
-export interface UpdateOptions extends OutputOptions, TaskFieldOptions {}
+type UpdateOptions = OutputOptions & TaskFieldOptions;
 
 /** `xcron task update`: changes only the given fields of a task. */
 export async function updateTask(id: string, options: UpdateOptions, context: CommandContext): Promise<ExitCode> {
