@@ -99,20 +99,17 @@ const REDRAW_INTERVAL_MS = 200;
 const PROGRESS_LINE_INTERVAL_MS = 2_000;
 const BAR_CHARS = 20;
 
-/**
- * Shows a progress bar on an interactive terminal, and otherwise prints a progress line periodically. Returns a
- * function that stops the display.
- */
-export function showProgress(terminal: Terminal, getProgress: () => Progress): () => void {
+/** Shows a progress bar on an interactive terminal, and otherwise prints a progress line periodically. */
+export function showProgress(terminal: Terminal, getProgress: () => Progress): Disposable {
   const { redraw } = terminal;
-  if (redraw === undefined) {
-    const lines = setInterval(() => terminal.err(formatProgress(getProgress())), PROGRESS_LINE_INTERVAL_MS);
-    return () => clearInterval(lines);
-  }
-  const bar = setInterval(() => redraw(formatProgressBar(getProgress())), REDRAW_INTERVAL_MS);
-  return () => {
-    clearInterval(bar);
-    redraw('');
+  const timer = redraw
+    ? setInterval(() => redraw(formatProgressBar(getProgress())), REDRAW_INTERVAL_MS)
+    : setInterval(() => terminal.err(formatProgress(getProgress())), PROGRESS_LINE_INTERVAL_MS);
+  return {
+    [Symbol.dispose]() {
+      clearInterval(timer);
+      redraw?.('');
+    },
   };
 }
 

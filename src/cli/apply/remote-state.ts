@@ -226,41 +226,37 @@ export async function sendTaskBatches(
   /** The keys of the tasks that have no runs left, so that no task can be linked to them. */
   const endedKeys = new Set<string>();
   const label = dryRun ? 'tasks compared' : 'tasks applied';
-  const stopProgress = showProgress(terminal, () => ({
+  using _progress = showProgress(terminal, () => ({
     done: changes.length + refusals.length + past.size,
     total: tasks.length,
     label,
   }));
-  try {
-    for (const batch of splitIntoBatches(tasks)) {
-      const neededKeys = batch.flatMap(({ after }) => after).filter((key) => unwrittenKeys.has(key));
-      const assumed = formatAssumptions(assume, new Set(neededKeys));
-      const body = `{"dry_run":${dryRun},${assumed}"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
-      const request = {
-        route: 'writeTasks',
-        method: 'POST',
-        path: '/v1/tasks/bulk',
-        body,
-        expectedField: 'items',
-      } as const;
-      const { response } = await sendWithRetries(client, request);
-      if (!response.ok) return response;
-      for (const [at, task] of batch.entries()) {
-        const item = response.json.items?.[at] ?? {};
-        const { error = {} } = item;
-        const lacksUpstream =
-          item.result === 'refused' && task.after.some((key) => overQuota.some((one) => one.key === key));
-        if (error.code === 'quota_exceeded' || lacksUpstream) overQuota.push(task);
-        const isPast = isPastError(task, error, endedKeys);
-        if (isPast || item.over === true) endedKeys.add(task.key);
-        else if (dryRun && item.result !== 'unchanged') unwrittenKeys.add(task.key);
-        if (item.result !== 'refused') changes.push(toApplyResult(task, item));
-        else if (isPast) past.set(task, formatTaskErrors(task, error));
-        else refusals.push(...formatTaskErrors(task, error));
-      }
+  for (const batch of splitIntoBatches(tasks)) {
+    const neededKeys = batch.flatMap(({ after }) => after).filter((key) => unwrittenKeys.has(key));
+    const assumed = formatAssumptions(assume, new Set(neededKeys));
+    const body = `{"dry_run":${dryRun},${assumed}"tasks":[${batch.map(({ json }) => json).join(',')}]}`;
+    const request = {
+      route: 'writeTasks',
+      method: 'POST',
+      path: '/v1/tasks/bulk',
+      body,
+      expectedField: 'items',
+    } as const;
+    const { response } = await sendWithRetries(client, request);
+    if (!response.ok) return response;
+    for (const [at, task] of batch.entries()) {
+      const item = response.json.items?.[at] ?? {};
+      const { error = {} } = item;
+      const lacksUpstream =
+        item.result === 'refused' && task.after.some((key) => overQuota.some((one) => one.key === key));
+      if (error.code === 'quota_exceeded' || lacksUpstream) overQuota.push(task);
+      const isPast = isPastError(task, error, endedKeys);
+      if (isPast || item.over === true) endedKeys.add(task.key);
+      else if (dryRun && item.result !== 'unchanged') unwrittenKeys.add(task.key);
+      if (item.result !== 'refused') changes.push(toApplyResult(task, item));
+      else if (isPast) past.set(task, formatTaskErrors(task, error));
+      else refusals.push(...formatTaskErrors(task, error));
     }
-  } finally {
-    stopProgress();
   }
   return { ok: true, changes, refusals, overQuota, past };
 }

@@ -38,7 +38,7 @@ export async function createImportedTasks(
   let createdPaused = 0;
   let existing = 0;
   const countAttempted = (): number => created + existing + refused.length + unknown.length;
-  const stopProgress = showProgress(terminal, () => ({
+  using _progress = showProgress(terminal, () => ({
     done: countAttempted(),
     total: lines.length,
     label: 'lines imported',
@@ -63,7 +63,7 @@ export async function createImportedTasks(
       refused.push({ line, reason: response.message.replaceAll('\n', ' ') });
     else return response;
     return null;
-  }).finally(stopProgress);
+  });
   return {
     created,
     paused: createdPaused,

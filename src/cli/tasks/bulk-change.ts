@@ -33,7 +33,7 @@ export interface TaskFilterOptions extends ServerOptions, JobFilterOptions {
   readonly isQuiet?: boolean;
 }
 
-const BULK_ACTIONS = {
+export const BULK_ACTIONS = {
   pause: { route: 'pauseTasks', path: '/v1/tasks/bulk/pause', done: 'paused', noun: 'tasks' },
   resume: { route: 'resumeTasks', path: '/v1/tasks/bulk/resume', done: 'resumed', noun: 'tasks' },
   run: { route: 'runTasks', path: '/v1/tasks/bulk/run', done: 'run manually', noun: 'tasks' },
@@ -100,7 +100,7 @@ export async function runBulkAction(
   };
   let total: number | null = null;
   const label = `${noun} ${dryRun ? 'counted' : pastTense}`;
-  const stopProgress = showProgress(terminal, () => ({ done: matched, total, label }));
+  using _progress = showProgress(terminal, () => ({ done: matched, total, label }));
   // Count the total only for an interactive progress bar, because counting puts load on the node.
   if (terminal.redraw !== undefined && !dryRun)
     countMatching(client, action, filter).then(
@@ -110,40 +110,36 @@ export async function runBulkAction(
       () => {},
     );
   let copies = createRequestCopies();
-  try {
-    do {
-      const request = buildBulkRequest(action, filter, cursor, dryRun);
-      const { response } = await sendWithRetries(client, request, action !== 'run', copies);
-      if (
-        !response.ok &&
-        response.exit === EXIT_CODES.unavailable &&
-        cursor !== null &&
-        unavailableMs < UNAVAILABLE_WAIT_MS_MAX
-      ) {
-        await delay(UNAVAILABLE_RETRY_MS);
-        unavailableMs += UNAVAILABLE_RETRY_MS;
-        continue;
-      }
-      unavailableMs = 0;
-      copies = createRequestCopies();
-      if (!response.ok) {
-        const exit = printFailure(terminal, response);
-        // If the first request failed, possibly because of the options, there is nothing to resume.
-        if (cursor !== null) terminal.err(`${formatSummary()} before the error. ${formatResumeHint(action, cursor)}`);
-        return exit;
-      }
-      const page: BulkPage = response.json;
-      matched += page.matched ?? 0;
-      done += page.done ?? 0;
-      failed += printFailedItems(page.failed, failed, terminal);
-      refused += printFailedItems(page.refused, refused, terminal);
-      skipped += printFailedItems(page.skipped, skipped, terminal);
-      printWriteEffects(terminal, page, client.namespace);
-      cursor = page.next_cursor ?? null;
-    } while (cursor !== null);
-  } finally {
-    stopProgress();
-  }
+  do {
+    const request = buildBulkRequest(action, filter, cursor, dryRun);
+    const { response } = await sendWithRetries(client, request, action !== 'run', copies);
+    if (
+      !response.ok &&
+      response.exit === EXIT_CODES.unavailable &&
+      cursor !== null &&
+      unavailableMs < UNAVAILABLE_WAIT_MS_MAX
+    ) {
+      await delay(UNAVAILABLE_RETRY_MS);
+      unavailableMs += UNAVAILABLE_RETRY_MS;
+      continue;
+    }
+    unavailableMs = 0;
+    copies = createRequestCopies();
+    if (!response.ok) {
+      const exit = printFailure(terminal, response);
+      // If the first request failed, possibly because of the options, there is nothing to resume.
+      if (cursor !== null) terminal.err(`${formatSummary()} before the error. ${formatResumeHint(action, cursor)}`);
+      return exit;
+    }
+    const page: BulkPage = response.json;
+    matched += page.matched ?? 0;
+    done += page.done ?? 0;
+    failed += printFailedItems(page.failed, failed, terminal);
+    refused += printFailedItems(page.refused, refused, terminal);
+    skipped += printFailedItems(page.skipped, skipped, terminal);
+    printWriteEffects(terminal, page, client.namespace);
+    cursor = page.next_cursor ?? null;
+  } while (cursor !== null);
   if (matched > 0 || options.isQuiet !== true) terminal.out(formatSummary());
   if (action === 'cancel' && done > 0 && terminal.width !== undefined)
     terminal.err(
