@@ -133,8 +133,6 @@ export function createApiClient(
   const named = namespace ?? (hasNamespaceOption ? ALL_NAMESPACES : null);
   const namespaceHeader = named === null ? {} : { [NAMESPACE_HEADER]: named };
   const toNamespacedPath = (path: string): string => (namespace === null ? path : addNamespaceToPath(namespace, path));
-  const toConnectionFailure = (server: string, isWrite: boolean, error: unknown): ApiFailure =>
-    connectionFailure({ server, servers }, isWrite, error);
 
   async function sendTo(server: string, request: HttpRequest, signal: AbortSignal): Promise<ApiResponse> {
     const isWrite = request.method !== 'GET';
@@ -168,7 +166,7 @@ export function createApiClient(
         request.expectedField,
       );
     } catch (error) {
-      return toConnectionFailure(server, isWrite, error);
+      return connectionFailure(server, servers, isWrite, error);
     }
   }
 
@@ -194,7 +192,7 @@ export function createApiClient(
           )
         : result;
     } catch (error) {
-      return toConnectionFailure(server, false, error);
+      return connectionFailure(server, servers, false, error);
     }
   }
 
@@ -311,7 +309,7 @@ function interpretResponse(
  */
 function isNodeResponse({ headers }: ResponseHead, json: unknown, expectedField: string | undefined): boolean {
   if (!/^application\/json\b/.test(headers['content-type'] ?? '')) return false;
-  if (typeof json !== 'object' || json === null || Array.isArray(json)) return false;
+  if (!isRecord(json)) return false;
   return expectedField === undefined ? Object.keys(json).length > 0 : Object.hasOwn(json, expectedField);
 }
 
@@ -359,13 +357,8 @@ function connectionHint(code: string, server: string): string {
   return isClosed && server.startsWith('http:') ? 'If the node serves HTTPS, use https:// in its URL' : '';
 }
 
-interface RequestedServers {
-  readonly server: string;
-  /** All servers that the client tries, in order. */
-  readonly servers: readonly string[];
-}
-
-function connectionFailure({ server, servers }: RequestedServers, isWrite: boolean, error: unknown): ApiFailure {
+/** `servers` are all servers that the client tries, in order. */
+function connectionFailure(server: string, servers: readonly string[], isWrite: boolean, error: unknown): ApiFailure {
   const { code, reason } = causeOf(error);
   const hint = connectionHint(code, server);
   if (CONNECT_ERROR_CODES.has(code) || CERTIFICATE_ERROR_CODE.test(code) || !isWrite) {
@@ -376,7 +369,7 @@ function connectionFailure({ server, servers }: RequestedServers, isWrite: boole
     );
   }
   const message = `${server} did not respond (${reason}).${hint === '' ? '' : ` ${hint}.`}`;
-  return { ...createFailure(EXIT_CODES.unknown, formatUnknownOutcome(message)), retryAfterMs: 0 };
+  return createFailure(EXIT_CODES.unknown, formatUnknownOutcome(message), 0);
 }
 
 export function causeOf(error: unknown): { readonly code: string; readonly reason: string } {

@@ -9,7 +9,7 @@ import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } fro
 import { type ApiClient, createApiClient, createPeerClient, STATE_COPY_TIMEOUT_MS } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { resolveTask } from '../client/resolve-task.ts';
-import { addServerOptions, openClient, printFailure, type ServerOptions } from '../client/server-options.ts';
+import { addServerOptions, type OutputOptions, openClient, printFailure } from '../client/server-options.ts';
 import { printResponse, showResponse } from '../client/show-response.ts';
 import { showElapsed } from '../terminal.ts';
 import { formatAudit, formatClusterStatus, formatHistory, formatMembers } from './cluster-views.ts';
@@ -120,8 +120,7 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
   );
 }
 
-export interface ClusterOptions extends ServerOptions {
-  readonly json?: true;
+export interface ClusterOptions extends OutputOptions {
   /** The node that the operation applies to. */
   readonly node?: string;
 }

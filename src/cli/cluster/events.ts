@@ -9,10 +9,10 @@ import { type ApiClient, type ApiFailure, createPeerClient } from '../client/api
 import { resolveTask } from '../client/resolve-task.ts';
 import {
   addTaskServerOptions,
+  type OutputOptions,
   openClient,
   printFailure,
   printUsageError,
-  type ServerOptions,
 } from '../client/server-options.ts';
 import { waitForStopOrClosedPipe } from '../process-exit.ts';
 
@@ -27,22 +27,11 @@ export function addEventsCommand(program: Command, run: ActionRunner): void {
     .action((options: EventsOptions) => run((context) => printEvents(options, context)));
 }
 
-interface EventsOptions extends ServerOptions {
+interface EventsOptions extends OutputOptions {
   readonly kind?: string;
   readonly task?: string;
   readonly after?: string;
   readonly oldest?: true;
-  readonly json?: true;
-}
-
-/**
- * Backpressure threshold: if standard output is consumed slowly, the command stops reading events, so that its memory
- * stays bounded.
- */
-const STDOUT_BUFFER_BYTES_MAX = 1_048_576;
-
-async function waitForStdoutDrain(signal: AbortSignal): Promise<void> {
-  if (process.stdout.writableLength > STDOUT_BUFFER_BYTES_MAX) await once(process.stdout, 'drain', { signal });
 }
 
 async function printEvents(options: EventsOptions, context: CommandContext): Promise<ExitCode> {
@@ -65,7 +54,6 @@ async function printEvents(options: EventsOptions, context: CommandContext): Pro
       if (options.json === true) terminal.out(data);
       else if (event !== 'gap') terminal.out(formatEventLine(data));
     },
-    waitForDrain: () => waitForStdoutDrain(stopping.signal),
     onConnectionMessage: (text) => terminal.err(`xcron: ${escapeControlCharacters(text)}`),
   });
   return failure === null ? EXIT_CODES.done : printFailure(terminal, failure);
@@ -110,11 +98,6 @@ interface TailOptions {
   readonly after: string | null;
   readonly signal: AbortSignal;
   readonly onEvent: (onEvent: ServerSentEvent) => void;
-  /**
-   * Resolves when the printed events have been flushed. Nothing is read until then, which applies backpressure to the
-   * node.
-   */
-  readonly waitForDrain: () => Promise<void>;
   /** Receives messages about the connection, such as a failover to another node. */
   readonly onConnectionMessage: (text: string) => void;
 }
@@ -164,11 +147,17 @@ async function tailEvents(options: TailOptions): Promise<ApiFailure | null> {
   return null;
 }
 
+/**
+ * Backpressure threshold: if standard output is consumed slowly, the command stops reading events, so that its memory
+ * stays bounded.
+ */
+const STDOUT_BUFFER_BYTES_MAX = 1_048_576;
+
 /** Reads until the stream ends or breaks. Resolves to the event id after which to resume. */
 async function readStream(
   body: AsyncIterable<Uint8Array>,
   after: string | null,
-  { onEvent, waitForDrain }: TailOptions,
+  { onEvent, signal }: TailOptions,
 ): Promise<string | null> {
   const reader = createServerSentEventReader();
   const decoder = new TextDecoder();
@@ -176,7 +165,7 @@ async function readStream(
     for await (const chunk of body) {
       for (const received of reader.push(decoder.decode(chunk, { stream: true })))
         if (received.event !== 'end') onEvent(received);
-      await waitForDrain();
+      if (process.stdout.writableLength > STDOUT_BUFFER_BYTES_MAX) await once(process.stdout, 'drain', { signal });
     }
   } catch {
     // The connection broke, or a heartbeat timed out. The caller resumes after the last complete event.

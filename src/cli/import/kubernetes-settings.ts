@@ -5,6 +5,7 @@ import {
   convertTimeLimit,
   drop,
   NO_TIME_LIMIT,
+  type SettingLookup,
   type SettingRule,
   type SettingTable,
   TIMEOUT_MAX,
@@ -43,10 +44,12 @@ const readCount = (value: unknown): number | null =>
   typeof value !== 'object' && /^\d{1,19}$/.test(String(value)) ? Number(value) : null;
 
 const withCount =
-  (convert: (count: number) => Partial<Conversion> | null): NonNullable<SettingRule['convert']> =>
-  (value) => {
+  (
+    convert: (count: number, lookUp: SettingLookup) => Partial<Conversion> | null,
+  ): NonNullable<SettingRule['convert']> =>
+  (value, lookUp) => {
     const count = readCount(value);
-    return count === null ? { error: 'must be a whole number' } : convert(count);
+    return count === null ? { error: 'must be a whole number' } : convert(count, lookUp);
   };
 
 function convertBackoffLimit(retries: number): Conversion {
@@ -95,9 +98,7 @@ export const KUBERNETES_SETTINGS: SettingTable = {
     {
       ...{ scope: SCOPES.job, names: ['activeDeadlineSeconds'], handling: 'approximated' },
       effect: `\`timeout\`, up to ${TIMEOUT_MAX}. It limits each attempt, not all attempts together`,
-      convert: (value, lookUp) => {
-        const seconds = readCount(value);
-        if (seconds === null) return { error: 'must be a whole number' };
+      convert: withCount((seconds, lookUp) => {
         if (seconds === 0) return null;
         if ((readCount(lookUp(SCOPES.pod, 'activeDeadlineSeconds')) || seconds) < seconds)
           return drop('the deadline of the pod is shorter');
@@ -105,19 +106,17 @@ export const KUBERNETES_SETTINGS: SettingTable = {
         return limit.handling !== 'mapped' || readCount(lookUp(SCOPES.job, 'backoffLimit')) === 0
           ? limit
           : { ...limit, handling: 'approximated', effect: `${limit.effect} for each attempt, not for all together` };
-      },
+      }),
     },
     {
       ...{ scope: SCOPES.pod, names: ['activeDeadlineSeconds'], handling: 'mapped' },
       effect: `\`timeout\`, up to ${TIMEOUT_MAX}, unless the deadline of the Job is shorter`,
-      convert: (value, lookUp) => {
-        const seconds = readCount(value);
-        if (seconds === null) return { error: 'must be a whole number' };
+      convert: withCount((seconds, lookUp) => {
         if (seconds === 0) return null;
         return (readCount(lookUp(SCOPES.job, 'activeDeadlineSeconds')) || Number.POSITIVE_INFINITY) <= seconds
           ? drop('the deadline of the Job applies first')
           : convertTimeLimit(seconds * 1_000);
-      },
+      }),
     },
     { scope: SCOPES.pod, names: ['restartPolicy'], handling: 'mapped', effect: 'a restart counts as an attempt' },
     { scope: SCOPES.metadata, names: ['name', 'namespace'], handling: 'mapped', effect: '`name`, and the body' },

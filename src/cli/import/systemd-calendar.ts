@@ -5,8 +5,6 @@ import { findZone } from '../../schedule/zones/time-zone.ts';
 
 /** Converts the calendar events of systemd.time(7) to cron schedules. */
 
-/** A systemd calendar event, converted to a cron schedule. */
-
 interface ConvertedCalendarEvent {
   readonly schedule: string;
   /** The time zone at the end of the expression, or null if there is none. */

@@ -2,7 +2,7 @@ import { PAGE_ITEMS_MAX } from '../../api/http/limits.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound } from '../../api/http/requests/time-bound.ts';
 import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { type ApiClient, type ApiFailure, sendWithRetries } from '../client/api-client.ts';
 import { ONE_TIME_TASKS_SHOWN_MAX } from '../client/one-time-work.ts';
 import type { ReceivedFrom } from '../client/received.ts';
@@ -73,10 +73,8 @@ export async function printReport(options: ReportOptions, context: CommandContex
     return failure.code === 'validation_failed' || failure.code === 'timezone_refused' ? EXIT_CODES.usage : exit;
   }
   // A mistyped filter must not make a check pass.
-  if (reports.length === 0 && (key ?? tag) !== undefined) {
-    terminal.err(`xcron: no task matches the filter. ${COVERAGE_NOTE}`);
-    return EXIT_CODES.refused;
-  }
+  if (reports.length === 0 && (key ?? tag) !== undefined)
+    return printError(terminal, EXIT_CODES.refused, `no task matches the filter. ${COVERAGE_NOTE}`);
   if (isTable)
     for (const line of [...formatSummary(reports, client.namespace, terminal.width), COVERAGE_NOTE]) terminal.out(line);
   else terminal.err(COVERAGE_NOTE);

@@ -12,7 +12,7 @@ import { SETTINGS } from '../../server/config/settings.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
 import { withRestoreSource } from './restore-source.ts';
-import { handleStorageErrors, printNothingChanged } from './store-maintenance.ts';
+import { createStepPrinter, handleStorageErrors, printNothingChanged } from './store-maintenance.ts';
 import { readStoreSettings, type StoreFlags } from './store-settings.ts';
 
 /**
@@ -22,9 +22,7 @@ import { readStoreSettings, type StoreFlags } from './store-settings.ts';
 
 export async function runBackup(dataDir: string, terminal: Terminal, file: string): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
-    const result = await backupStore(dataDir, file, Date.now(), (text) => {
-      if (terminal.errIsTty) terminal.err(text);
-    });
+    const result = await backupStore(dataDir, file, Date.now(), createStepPrinter(terminal));
     if (!result.ok) return printNothingChanged(terminal, result.error);
     const { record, lastIndex } = result.value;
     terminal.out(

@@ -125,9 +125,7 @@ export async function runDefrag(dataDir: string, terminal: Terminal, diskFull: b
 /** `xcron verify-state`. The exit code is 0 if the rebuilt state matches the stored state, otherwise 74. */
 export async function runVerifyState(dataDir: string, terminal: Terminal): Promise<ExitCode> {
   return handleStorageErrors(terminal, dataDir, async () => {
-    const report = await verifyState(dataDir, (text) => {
-      if (terminal.errIsTty) terminal.err(text);
-    });
+    const report = await verifyState(dataDir, createStepPrinter(terminal));
     for (const line of formatVerifyReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
     if (report.kind !== 'same') terminal.out(escapeControlCharacters(formatRescueAdvice(dataDir)));
     return report.kind === 'same' ? EXIT_CODES.done : EXIT_CODES.storage;
@@ -161,6 +159,10 @@ function formatVerifyReport(report: VerifyReport, dataDir: string): readonly str
       ];
   }
 }
+
+/** Only an interactive terminal shows the steps of a long command. */
+export const createStepPrinter = (terminal: Terminal): ((text: string) => void) =>
+  terminal.errIsTty ? (text) => terminal.err(text) : () => {};
 
 export const printNothingChanged = (terminal: Terminal, message: string): ExitCode =>
   printError(terminal, EXIT_CODES.refused, `nothing was changed: ${escapeControlCharacters(message)}`);

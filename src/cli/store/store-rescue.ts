@@ -8,7 +8,7 @@ import type { StateLoss } from '../../node/recovery/salvage/state-losses.ts';
 import type { StateKindName } from '../../tasks/state-kinds.ts';
 import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
-import { handleStorageErrors } from './store-maintenance.ts';
+import { createStepPrinter, handleStorageErrors } from './store-maintenance.ts';
 
 /**
  * `xcron store rescue`. The exit code is 0 if everything was saved, 1 if nothing was written, and 74 if tasks or other
@@ -16,9 +16,7 @@ import { handleStorageErrors } from './store-maintenance.ts';
  */
 export async function runRescue(dataDir: string, terminal: Terminal, file: string): Promise<ExitCode> {
   return handleStorageErrors(terminal, undefined, async () => {
-    const result = await rescueStore(dataDir, file, Date.now(), (text) => {
-      if (terminal.errIsTty) terminal.err(text);
-    });
+    const result = await rescueStore(dataDir, file, Date.now(), createStepPrinter(terminal));
     if (!result.ok)
       return printError(terminal, EXIT_CODES.refused, `nothing was saved: ${escapeControlCharacters(result.error)}`);
     const { tasks, doubtful } = result.value;

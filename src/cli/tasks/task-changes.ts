@@ -1,13 +1,13 @@
 import { isChange } from '../../tasks/evolve/task-history.ts';
 import type { ApiClient } from '../client/api-client.ts';
-import type { ReceivedFrom } from '../client/received.ts';
+import type { ReceivedItem } from '../client/received.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import type { ReceivedTask } from '../client/task-responses.ts';
 import type { FieldRow } from './terminal-views.ts';
 
 /** The latest changes of a task with their authors, for `xcron task show`. */
 
-type ReceivedRecord = NonNullable<ReceivedFrom<'listTaskEvents'>['items']>[number];
+type ReceivedRecord = ReceivedItem<'listTaskEvents'>;
 
 const CHANGES_SHOWN_MAX = 5;
 

@@ -49,7 +49,5 @@ export async function stopRun(
 
   const path = `${buildTaskPath(taskId)}/executions/${run}/cancel`;
   const response = await client.send({ route: 'cancelExecution', method: 'POST', path });
-  if (!response.ok) return printFailure(terminal, response);
-  printResponse(terminal, response, options, () => [`run ${run} of task ${id} cancelled`]);
-  return EXIT_CODES.done;
+  return printResponse(terminal, response, options, () => [`run ${run} of task ${id} cancelled`]);
 }
