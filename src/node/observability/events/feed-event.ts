@@ -1,4 +1,3 @@
-import { unreachable } from '../../../lib/base/invariant.ts';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { toSnakeCase } from '../../../lib/text/snake-case.ts';
 import { formatTimestamp } from '../../../lib/text/timestamp.ts';
@@ -9,7 +8,7 @@ import type { AttemptMeasurement, ExecutionFailed, TaskEvent } from '../../../ta
 import type { EntryContent } from '../../../tasks/log/entry.ts';
 import { decodeEntry } from '../../../tasks/log/entry-codec.ts';
 import { maskHealthCheck } from '../../../tasks/notifications/masked-definition.ts';
-import type { TaskDefinition, TaskId } from '../../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
 
 /** A decoded log entry, together with the outcome of its decisions. */
 interface DecodedFeedEntry {
@@ -30,8 +29,7 @@ interface EntryHeader {
   readonly atMs: number | null;
 }
 
-type EventPayload =
-  PublishedEvent | { readonly type: 'TermStarted' | 'MembersChanged'; readonly details: EventDetails };
+type EventPayload = PublishedEvent | { readonly type: RaftEventKind; readonly details: EventDetails };
 
 /** An event as subscribers see it. Its JSON text is built lazily and shared by all subscribers. */
 export class FeedEvent {
@@ -118,162 +116,27 @@ export function toFeedEvents(clusterId: ClusterId, { index, term, body }: Decode
   return events;
 }
 
-const consensusEvent = (entry: EntryHeader, type: 'TermStarted' | 'MembersChanged', details: EventDetails): FeedEvent =>
+const consensusEvent = (entry: EntryHeader, type: RaftEventKind, details: EventDetails): FeedEvent =>
   new FeedEvent(entry, 0, type, { type, details }, null);
 
 /**
  * The fields of an event that subscribers see, under their API names. A task's callback and a target's response are
- * omitted, because URLs, headers and bodies may contain secrets (I11). Unpublished events have null instead of details.
+ * omitted, because URLs, headers and bodies may contain secrets (I11).
  */
 type EventDetails = Readonly<Record<string, unknown>>;
 
-function detailsOf(event: PublishedEvent): EventDetails {
-  switch (event.type) {
-    case 'TaskCreated':
-    case 'TaskUpdated':
-      return { task_id: event.taskId, ...labelDetails(event.definition), next_at: formatTimestamp(event.nextAtMs) };
-    case 'TaskPaused':
-      return { task_id: event.taskId, reason: event.reason };
-    case 'TaskResumed':
-      return { task_id: event.taskId, next_at: formatTimestamp(event.nextAtMs) };
-    case 'TaskCancelled':
-    case 'TaskRemoved':
-      return { task_id: event.taskId };
-    case 'ExecutionRequested':
-      return {
-        task_id: event.taskId,
-        run: event.run,
-        execution_id: event.executionId,
-        ...(event.backfill === undefined ? {} : { scheduled_at: formatTimestamp(event.backfill.scheduledAtMs) }),
-      };
-    case 'ExecutionOpened':
-      return {
-        task_id: event.taskId,
-        run: event.run,
-        execution_id: event.executionId,
-        scheduled_at: formatTimestamp(event.scheduledAtMs),
-        next_at: formatTimestamp(event.nextAtMs),
-      };
-    case 'UpstreamChecked':
-      return {
-        task_id: event.taskId,
-        run: event.run,
-        upstream: event.upstream.map(({ key, state, executionId = null }) => ({
-          key,
-          state,
-          execution_id: executionId,
-        })),
-        released: event.isReleased === true,
-      };
-    case 'DueTimesSkipped':
-      return { task_id: event.taskId, from: formatTimestamp(event.fromMs), through: formatTimestamp(event.throughMs) };
-    case 'ExecutionClaimed':
-      return {
-        ...attempt(event),
-        execution_id: event.executionId,
-        node_id: event.nodeId,
-        scheduled_at: formatTimestamp(event.scheduledAtMs),
-        next_at: formatTimestamp(event.nextAtMs),
-      };
-    case 'AttemptClaimed':
-      return { ...attempt(event), node_id: event.nodeId };
-    case 'ExecutionSucceeded':
-    case 'ExecutionFailed':
-      return resultDetails(event);
-    case 'AttemptFailed':
-      return { ...resultDetails(event), next_attempt_at: formatTimestamp(event.nextAttemptAtMs) };
-    case 'ExecutionDoubted':
-      return { ...attempt(event), error: event.error };
-    case 'JobAwaited':
-      return {
-        ...attempt(event),
-        deadline_at: formatTimestamp(event.silentAtMs),
-        progress: event.word?.progress ?? null,
-      };
-    case 'AttemptLost':
-    case 'AttemptWithheld':
-      return { ...attempt(event), next_attempt_at: formatTimestamp(event.nextAttemptAtMs) };
-    case 'SuccessMissed':
-      return attempt(event);
-    case 'RunPutOff':
-      return { task_id: event.taskId, run: event.run ?? null, until: formatTimestamp(event.untilMs) };
-    case 'DueTimeHurried':
-      return { task_id: event.taskId };
-    case 'ExecutionRevived':
-      return { task_id: event.taskId, run: event.run };
-    case 'RunsReplaced':
-    case 'ExecutionsWithdrawn':
-    case 'HistoryPruned':
-      return { task_id: event.taskId, runs: event.runs };
-    case 'TaskReplanned':
-      return { task_id: event.taskId, next_at: formatTimestamp(event.nextAtMs) };
-    case 'ClockJumped':
-      return { from: formatTimestamp(event.fromMs), to: formatTimestamp(event.toMs) };
-    case 'NodeStarted':
-      return { node_id: event.nodeId, instance: event.instance, incarnation: event.incarnation };
-    case 'LeaderElected':
-      return { node_id: event.nodeId, term: event.term, before: event.before, cause: event.cause, asked_by: event.by };
-    case 'MembersRecorded':
-      return {
-        changes: event.changes.map(({ nodeId, kind, change, by }) => ({ node_id: nodeId, kind, change, asked_by: by })),
-      };
-    case 'NodeDrained':
-    case 'NodeUndrained':
-      return { node_id: event.nodeId };
-    case 'LimitSet':
-      return { name: event.name, limit: toLimitJson(event.limit) };
-    case 'LimitRemoved':
-      return { name: event.name };
-    case 'CalendarSet':
-    case 'CalendarRemoved':
-      return { name: event.name };
-    case 'TargetSet': {
-      const { target, concurrency, healthCheck } = event;
-      return {
-        target,
-        concurrency,
-        ...(healthCheck === undefined ? {} : { health_check: maskHealthCheck(healthCheck) }),
-      };
-    }
-    case 'TargetsChanged':
-      return {
-        down: event.down.map(({ target, sinceMs, reason }) => ({ target, since: formatTimestamp(sinceMs), reason })),
-        back: event.back.map((one) => ({
-          target: one.target,
-          since: formatTimestamp(one.sinceMs),
-          reason: one.reason,
-          back_at: formatTimestamp(one.backAtMs),
-          delivered: one.delivered,
-          waiting: one.waiting,
-        })),
-        forsaken: event.forsaken ?? [],
-      };
-    case 'TokenCreated': {
-      const { name, role, tags = null, namespace = null, expiresAtMs = null } = event;
-      return { name, role, tags, namespace, expires_at: formatTimestamp(expiresAtMs) };
-    }
-    case 'TokenRevoked':
-      return { name: event.name };
-    case 'SchedulingPaused':
-    case 'SchedulingResumed':
-      return {};
-    case 'OperationRequested':
-      return operationDetails(event.operation);
-    case 'OperationEnded': {
-      const { kind: outcome } = event.end;
-      const reason = event.end.kind === 'refused' ? event.end.reason : null;
-      return { ...operationDetails(event.operation), outcome, reason };
-    }
-    default:
-      return unreachable(event);
-  }
-}
+type EventOf<Type extends TaskEvent['type']> = TaskEvent & { readonly type: Type };
 
-const labelDetails = ({ namespace, name, tags }: TaskDefinition): EventDetails => ({
-  ...(namespace == null ? {} : { namespace }),
-  name,
-  tags,
-});
+function definitionDetails({ taskId, definition, nextAtMs }: EventOf<'TaskCreated' | 'TaskUpdated'>): EventDetails {
+  const { namespace, name, tags } = definition;
+  return {
+    task_id: taskId,
+    ...(namespace == null ? {} : { namespace }),
+    name,
+    tags,
+    next_at: formatTimestamp(nextAtMs),
+  };
+}
 
 const attempt = ({ taskId, run, attempt }: Pick<AttemptMeasurement, 'taskId' | 'run' | 'attempt'>): EventDetails => ({
   task_id: taskId,
@@ -305,64 +168,118 @@ const membersDetails = ({ members, outgoing }: Configuration): EventDetails => (
 });
 
 /** Events that Raft itself produces. */
-type RaftEventKind = 'TermStarted' | 'MembersChanged';
+const RAFT_EVENT_KINDS = ['TermStarted', 'MembersChanged'] as const;
+type RaftEventKind = (typeof RAFT_EVENT_KINDS)[number];
 
-type EventKind = keyof typeof KINDS;
+type EventKind = keyof typeof DETAILS | RaftEventKind;
 type PublishedEvent = Extract<TaskEvent, { type: EventKind }>;
 
 /** The published events. Their names must not change, because filters, NATS subjects and scripts contain them. */
-const KINDS = {
-  TaskCreated: true,
-  TaskUpdated: true,
-  TaskPaused: true,
-  TaskResumed: true,
-  TaskCancelled: true,
-  TaskRemoved: true,
-  ExecutionRequested: true,
-  ExecutionOpened: true,
-  UpstreamChecked: true,
-  ExecutionRevived: true,
-  DueTimeHurried: true,
-  RunPutOff: true,
-  SuccessMissed: true,
-  RunsReplaced: true,
-  DueTimesSkipped: true,
-  ExecutionClaimed: true,
-  AttemptClaimed: true,
-  ExecutionSucceeded: true,
-  AttemptFailed: true,
-  ExecutionFailed: true,
-  ExecutionDoubted: true,
-  JobAwaited: true,
-  AttemptLost: true,
-  AttemptWithheld: true,
-  ExecutionsWithdrawn: true,
-  HistoryPruned: true,
-  TaskReplanned: true,
-  ClockJumped: true,
-  NodeStarted: true,
-  LeaderElected: true,
-  MembersRecorded: true,
-  NodeDrained: true,
-  NodeUndrained: true,
-  LimitSet: true,
-  LimitRemoved: true,
-  TargetSet: true,
-  CalendarSet: true,
-  CalendarRemoved: true,
-  TargetsChanged: true,
-  TokenCreated: true,
-  TokenRevoked: true,
-  SchedulingPaused: true,
-  SchedulingResumed: true,
-  OperationRequested: true,
-  OperationEnded: true,
-  TermStarted: true,
-  MembersChanged: true,
-} satisfies Partial<Record<TaskEvent['type'] | RaftEventKind, true>>;
+const DETAILS = {
+  TaskCreated: definitionDetails,
+  TaskUpdated: definitionDetails,
+  TaskPaused: ({ taskId, reason }) => ({ task_id: taskId, reason }),
+  TaskResumed: ({ taskId, nextAtMs }) => ({ task_id: taskId, next_at: formatTimestamp(nextAtMs) }),
+  TaskCancelled: ({ taskId }) => ({ task_id: taskId }),
+  TaskRemoved: ({ taskId }) => ({ task_id: taskId }),
+  ExecutionRequested: (event) => ({
+    task_id: event.taskId,
+    run: event.run,
+    execution_id: event.executionId,
+    ...(event.backfill === undefined ? {} : { scheduled_at: formatTimestamp(event.backfill.scheduledAtMs) }),
+  }),
+  ExecutionOpened: (event) => ({
+    task_id: event.taskId,
+    run: event.run,
+    execution_id: event.executionId,
+    scheduled_at: formatTimestamp(event.scheduledAtMs),
+    next_at: formatTimestamp(event.nextAtMs),
+  }),
+  UpstreamChecked: (event) => ({
+    task_id: event.taskId,
+    run: event.run,
+    upstream: event.upstream.map(({ key, state, executionId = null }) => ({ key, state, execution_id: executionId })),
+    released: event.isReleased === true,
+  }),
+  ExecutionRevived: ({ taskId, run }) => ({ task_id: taskId, run }),
+  DueTimeHurried: ({ taskId }) => ({ task_id: taskId }),
+  RunPutOff: ({ taskId, run = null, untilMs }) => ({ task_id: taskId, run, until: formatTimestamp(untilMs) }),
+  SuccessMissed: attempt,
+  RunsReplaced: ({ taskId, runs }) => ({ task_id: taskId, runs }),
+  DueTimesSkipped: (event) => ({
+    task_id: event.taskId,
+    from: formatTimestamp(event.fromMs),
+    through: formatTimestamp(event.throughMs),
+  }),
+  ExecutionClaimed: (event) => ({
+    ...attempt(event),
+    execution_id: event.executionId,
+    node_id: event.nodeId,
+    scheduled_at: formatTimestamp(event.scheduledAtMs),
+    next_at: formatTimestamp(event.nextAtMs),
+  }),
+  AttemptClaimed: (event) => ({ ...attempt(event), node_id: event.nodeId }),
+  ExecutionSucceeded: resultDetails,
+  AttemptFailed: (event) => ({ ...resultDetails(event), next_attempt_at: formatTimestamp(event.nextAttemptAtMs) }),
+  ExecutionFailed: resultDetails,
+  ExecutionDoubted: (event) => ({ ...attempt(event), error: event.error }),
+  JobAwaited: (event) => ({
+    ...attempt(event),
+    deadline_at: formatTimestamp(event.silentAtMs),
+    progress: event.word?.progress ?? null,
+  }),
+  AttemptLost: (event) => ({ ...attempt(event), next_attempt_at: formatTimestamp(event.nextAttemptAtMs) }),
+  AttemptWithheld: (event) => ({ ...attempt(event), next_attempt_at: formatTimestamp(event.nextAttemptAtMs) }),
+  ExecutionsWithdrawn: ({ taskId, runs }) => ({ task_id: taskId, runs }),
+  HistoryPruned: ({ taskId, runs }) => ({ task_id: taskId, runs }),
+  TaskReplanned: ({ taskId, nextAtMs }) => ({ task_id: taskId, next_at: formatTimestamp(nextAtMs) }),
+  ClockJumped: ({ fromMs, toMs }) => ({ from: formatTimestamp(fromMs), to: formatTimestamp(toMs) }),
+  NodeStarted: ({ nodeId, instance, incarnation }) => ({ node_id: nodeId, instance, incarnation }),
+  LeaderElected: ({ nodeId, term, before, cause, by }) => ({ node_id: nodeId, term, before, cause, asked_by: by }),
+  MembersRecorded: ({ changes }) => ({
+    changes: changes.map(({ nodeId, kind, change, by }) => ({ node_id: nodeId, kind, change, asked_by: by })),
+  }),
+  NodeDrained: ({ nodeId }) => ({ node_id: nodeId }),
+  NodeUndrained: ({ nodeId }) => ({ node_id: nodeId }),
+  LimitSet: ({ name, limit }) => ({ name, limit: toLimitJson(limit) }),
+  LimitRemoved: ({ name }) => ({ name }),
+  TargetSet: ({ target, concurrency, healthCheck }) => ({
+    target,
+    concurrency,
+    ...(healthCheck === undefined ? {} : { health_check: maskHealthCheck(healthCheck) }),
+  }),
+  CalendarSet: ({ name }) => ({ name }),
+  CalendarRemoved: ({ name }) => ({ name }),
+  TargetsChanged: (event) => ({
+    down: event.down.map(({ target, sinceMs, reason }) => ({ target, since: formatTimestamp(sinceMs), reason })),
+    back: event.back.map((one) => ({
+      target: one.target,
+      since: formatTimestamp(one.sinceMs),
+      reason: one.reason,
+      back_at: formatTimestamp(one.backAtMs),
+      delivered: one.delivered,
+      waiting: one.waiting,
+    })),
+    forsaken: event.forsaken ?? [],
+  }),
+  TokenCreated({ name, role, tags = null, namespace = null, expiresAtMs = null }) {
+    return { name, role, tags, namespace, expires_at: formatTimestamp(expiresAtMs) };
+  },
+  TokenRevoked: ({ name }) => ({ name }),
+  SchedulingPaused: () => ({}),
+  SchedulingResumed: () => ({}),
+  OperationRequested: ({ operation }) => operationDetails(operation),
+  OperationEnded: ({ operation, end }) => ({
+    ...operationDetails(operation),
+    outcome: end.kind,
+    reason: end.kind === 'refused' ? end.reason : null,
+  }),
+} satisfies { readonly [Type in TaskEvent['type']]?: (event: EventOf<Type>) => EventDetails };
 
-export const EVENT_KINDS = Object.keys(KINDS) as readonly EventKind[];
-const isPublished = (event: TaskEvent): event is PublishedEvent => Object.hasOwn(KINDS, event.type);
+export const EVENT_KINDS = [...Object.keys(DETAILS), ...RAFT_EVENT_KINDS] as readonly EventKind[];
+const isPublished = (event: TaskEvent): event is PublishedEvent => Object.hasOwn(DETAILS, event.type);
+const detailsOf = (event: PublishedEvent): EventDetails =>
+  (DETAILS[event.type] as (event: TaskEvent) => EventDetails)(event);
 
 /**
  * A subscriber's position in the log. The log index and the event index are the same on every node, so a subscriber can
