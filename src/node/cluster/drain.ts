@@ -35,7 +35,6 @@ interface DrainerOptions extends Pick<NodeContext, 'meta' | 'replica' | 'clock'>
  */
 export class NodeDrainer {
   readonly #options: DrainerOptions;
-  readonly #leadershipTransfer: LeadershipTransfer;
   /** Peers that are shutting down, with the incarnation that announced it. Later incarnations are not affected. */
   readonly #drainingPeers = new Map<MemberId, number>();
   /**
@@ -45,17 +44,10 @@ export class NodeDrainer {
   readonly #claimsThrough = new Map<MemberId, LogIndex>();
   /** The timer that repeats the announcement. Null until this node announces its shutdown. */
   #announcement: Timer | null = null;
+  #isTransferring = false;
 
   constructor(options: DrainerOptions) {
     this.#options = options;
-    const { replica, clock, lacksState } = options;
-    const { self } = replica.core;
-    this.#leadershipTransfer = new LeadershipTransfer({
-      replica,
-      clock,
-      shouldTransfer: () => this.#announcement !== null || lacksState() || this.#isDrained(extractNodeId(self)),
-      mayLead: (member) => !this.isDraining(member) && !this.#isDrained(member.nodeId),
-    });
   }
 
   /** Whether this member must not get any more claims. */
@@ -81,9 +73,13 @@ export class NodeDrainer {
     if (!this.#claimsThrough.has(from)) this.#claimsThrough.set(from, lastIndex);
   }
 
-  /** Called after each turn. */
+  /** Called after each turn. Starts a leadership transfer in the background, and retries it while one is needed. */
   poll(): void {
-    this.#leadershipTransfer.poll();
+    if (this.#isTransferring || !this.#needsTransfer) return;
+    this.#isTransferring = true;
+    void this.#transferWhile(() => this.#needsTransfer).then(() => {
+      this.#isTransferring = false;
+    });
   }
 
   /** Announces this node's shutdown until `stop`. The node gets no more claims, and does not campaign. */
@@ -92,9 +88,13 @@ export class NodeDrainer {
     this.#announce();
   }
 
-  /** Resolves when this node is no longer the leader, or when no other node can take over. */
-  transferLeadership(): Promise<void> {
-    return this.#leadershipTransfer.transferNow();
+  /** Resolves when another node is the leader, when no node is eligible, or after LEADERSHIP_TRANSFER_TIMEOUT_MS. */
+  async transferLeadership(): Promise<void> {
+    const { clock } = this.#options;
+    const untilMs = clock.monotonicMs() + LEADERSHIP_TRANSFER_TIMEOUT_MS;
+    await this.#transferWhile(
+      () => this.#needsTransfer && this.#candidates().length > 0 && clock.monotonicMs() < untilMs,
+    );
   }
 
   /** Resolves when this node has applied every claim that the leader assigned before it saw the announcement. */
@@ -125,49 +125,14 @@ export class NodeDrainer {
   #isDrained(nodeId: string): boolean {
     return this.#options.meta().drained?.includes(nodeId) === true;
   }
-}
-
-interface LeadershipTransferOptions extends Pick<NodeContext, 'replica' | 'clock'> {
-  /** Whether this node must give up leadership. */
-  readonly shouldTransfer: () => boolean;
-  /** Whether a member is eligible to lead. A draining member would transfer leadership again immediately. */
-  readonly mayLead: (member: Member) => boolean;
-}
-
-/**
- * Transfers leadership away from a node that must not lead. Tries the voters, most up-to-date log first (thesis §3.10),
- * until one takes over.
- */
-class LeadershipTransfer {
-  readonly #options: LeadershipTransferOptions;
-  #running = false;
-
-  constructor(options: LeadershipTransferOptions) {
-    this.#options = options;
-  }
-
-  /** Starts a transfer in the background if one is needed, and retries while it is. Safe to call at any time. */
-  poll(): void {
-    if (this.#running || !this.#needsTransfer) return;
-    this.#running = true;
-    void this.#transferWhile(() => this.#needsTransfer).then(() => {
-      this.#running = false;
-    });
-  }
-
-  /** Resolves when another node is the leader, when no node is eligible, or after LEADERSHIP_TRANSFER_TIMEOUT_MS. */
-  async transferNow(): Promise<void> {
-    const { clock } = this.#options;
-    const untilMs = clock.monotonicMs() + LEADERSHIP_TRANSFER_TIMEOUT_MS;
-    await this.#transferWhile(
-      () => this.#needsTransfer && this.#candidates().length > 0 && clock.monotonicMs() < untilMs,
-    );
-  }
 
   get #needsTransfer(): boolean {
-    return this.#options.replica.isLeading && this.#options.shouldTransfer();
+    const { replica, lacksState } = this.#options;
+    if (!replica.isLeading) return false;
+    return this.#announcement !== null || lacksState() || this.#isDrained(extractNodeId(replica.core.self));
   }
 
+  /** Tries the voters, most up-to-date log first (thesis §3.10), until one takes over. */
   async #transferWhile(shouldContinue: () => boolean): Promise<void> {
     const { replica, clock } = this.#options;
     for (let attempts = 0; shouldContinue(); attempts += 1) {
@@ -180,12 +145,12 @@ class LeadershipTransfer {
   }
 
   #candidates(): readonly NodeId[] {
-    const { replica, mayLead } = this.#options;
-    const { configuration, leading, self, monotonicMs, timings } = replica.core;
+    const { configuration, leading, self, monotonicMs, timings } = this.#options.replica.core;
     const reachable = configuration.members.flatMap((member) => {
       const progress = leading?.peers.get(memberIdOf(member));
-      if (member.kind !== 'voter' || memberIdOf(member) === self || progress === undefined || !mayLead(member))
-        return [];
+      if (member.kind !== 'voter' || memberIdOf(member) === self || progress === undefined) return [];
+      // A draining member would transfer leadership again immediately.
+      if (this.isDraining(member) || this.#isDrained(member.nodeId)) return [];
       return isRecentlyActive(progress, monotonicMs, RECENTLY_ACTIVE_HEARTBEATS * timings.heartbeatMs)
         ? [{ nodeId: member.nodeId, progress }]
         : [];
