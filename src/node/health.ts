@@ -145,17 +145,10 @@ export function getWriteUnavailableReason(
 }
 
 /**
- * Returns why reads are unavailable, or null. After a storage failure the applied state is still readable, but it
- * serves linearizable reads only if nothing newer can exist (`hasLatestState`).
+ * Whether a node that may refuse writes still serves a read. After a storage failure the applied state is readable, but
+ * it serves linearizable reads only if nothing newer can exist (`hasLatestState`).
  */
-export function getReadUnavailableReason(
-  lifecycleState: LifecycleState,
-  isSingleNode: boolean,
-  isLeaderUnresponsive: boolean,
-  hasLatestState: boolean,
-  consistency: Consistency,
-): UnavailableReason | null {
-  if (lifecycleState === 'storageFailed' && (hasLatestState || consistency === 'stale')) return null;
-  if (lifecycleState === 'recovering' && consistency === 'stale') return null;
-  return getWriteUnavailableReason(lifecycleState, isSingleNode, isLeaderUnresponsive);
+export function servesReadAnyway(state: LifecycleState, hasLatestState: boolean, consistency: Consistency): boolean {
+  if (state === 'storageFailed') return hasLatestState || consistency === 'stale';
+  return state === 'recovering' && consistency === 'stale';
 }

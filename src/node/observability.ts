@@ -33,15 +33,9 @@ export class Observability {
   readonly taskWatchers = new TaskWatchers();
 
   constructor(options: ObservabilityOptions) {
-    const { identity, core, clock, log, replica, projection, health, tracer, send } = options;
-    this.feed = new AppliedEventFeed({
-      clock,
-      core,
-      log,
-      projection,
-      clusterId: identity.clusterId,
-      appliedIndex: () => replica.appliedIndex,
-    });
+    const { identity, clock, replica, projection, health } = options;
+    const { clusterId, incarnation } = identity;
+    this.feed = new AppliedEventFeed({ ...options, clusterId, appliedIndex: () => replica.appliedIndex });
     this.statistics = new StatisticsCollector(projection.entities, health);
     this.pathLatency = new PathLatencyCollector(projection.entities);
     this.jobs = new JobStatistics(projection.entities);
@@ -53,7 +47,7 @@ export class Observability {
       const task = projection.entities.task(taskId);
       return task && resolveCallbackUrl(task.definition);
     };
-    this.traces = new PeerTraces({ core, clock, tracer, send, urlOf, incarnation: identity.incarnation });
+    this.traces = new PeerTraces({ ...options, urlOf, incarnation });
   }
 
   applied(index: LogIndex, content: EntryContent, events: readonly TaskEvent[], isOwnEntry: boolean): void {
