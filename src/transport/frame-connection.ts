@@ -1,4 +1,5 @@
 import type { NatsConnection } from 'nats';
+import type { LossCause } from './counts.ts';
 import { canFragment, FrameReassembler, fragmentFrame } from './fragments.ts';
 import { FLUSH_THRESHOLD_BYTES, FRAME_BYTES_MAX, PUBLISH_DENIED_TTL_MS, SEND_BUFFER_BYTES_MAX } from './limits.ts';
 import { ReconnectingConnection, type ReconnectingOptions } from './reconnecting-connection.ts';
@@ -14,9 +15,6 @@ interface FrameConnectionOptions
   /** A message handler threw. That is a bug, and the node should stop. */
   readonly failed: (error: Error) => void;
 }
-
-/** The reason why a frame was not sent. */
-type PublishFailure = 'disconnected' | 'too-large' | 'unread';
 
 /** A NATS connection that carries frames. It reconnects indefinitely, even if the first attempt fails. */
 export class FrameConnection {
@@ -93,7 +91,7 @@ export class FrameConnection {
    * Publishes a frame. Returns null on success, otherwise the reason. If `replyTo` is set and `subject` has no
    * subscriber, the server sends an empty "no responders" message to `replyTo`.
    */
-  publish(subject: string, frame: Uint8Array, replyTo?: string): PublishFailure | null {
+  publish(subject: string, frame: Uint8Array, replyTo?: string): LossCause | null {
     const connection = this.#connection;
     if (connection === null || connection.isClosed()) return 'disconnected';
     const bytesMax = this.messageBytesMax;

@@ -190,10 +190,7 @@ const isLeaderMessage = ({ type }: Message): boolean => type === 'append' || typ
 /** Appends do not carry the scheduling period: that would add a tenth to the traffic of a creation. */
 const reachesNextLeader = ({ type }: Message): boolean => type === 'heartbeat' || type === 'vote-answer';
 
-interface FailureDetectorOptions {
-  readonly transport: Transport;
-  readonly clock: { monotonicMs(): number };
-}
+type FailureDetectorOptions = Pick<PeersOptions, 'transport' | 'clock'>;
 
 /**
  * Tracks the last contact with each peer. A node without a leader uses this to diagnose the cause, because each cause

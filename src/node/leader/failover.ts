@@ -6,8 +6,8 @@ import { buildRunEntityRefs, type LogDecision, toPrefetchRef } from '../../tasks
 import { isFromEarlierIncarnation } from '../../tasks/runs/claim.ts';
 import { isStoppedHandler } from '../../tasks/runs/stopped-handlers.ts';
 import type { OutcomeDecider } from '../delivery/outcome-deciders.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { proposeAsync } from '../replication/proposal-queue.ts';
-import type { Replica } from '../replication/replica.ts';
 import type { Scheduler } from '../scheduler/scheduler.ts';
 import { OPEN_CLAIMS_PAGE_SIZE, RECLAIM_BATCH_SIZE } from './limits.ts';
 import { splitByStoredBodies } from './payload-batches.ts';
@@ -63,9 +63,7 @@ export async function adoptOpenClaims(
   return stale;
 }
 
-interface ReclaimOptions {
-  readonly projection: Projection;
-  readonly replica: Replica;
+interface ReclaimOptions extends Pick<NodeContext, 'projection' | 'replica'> {
   readonly decideResult: OutcomeDecider;
   /** Whether the node is not expected to report the result of this claim anymore. */
   readonly isLost: (holder: ClaimHolder) => boolean;

@@ -20,17 +20,18 @@ export const STATISTICS_WINDOWS = {
 export type StatisticsWindow = keyof typeof STATISTICS_WINDOWS;
 const WINDOWS = Object.keys(STATISTICS_WINDOWS) as readonly StatisticsWindow[];
 
-const COUNTER_NAMES = [
-  'created',
-  'fires',
-  'succeeded',
-  'failedAttempts',
-  'deadLetters',
-  'unknown',
-  'lostAttempts',
-  'skips',
-] as const;
-type CounterName = (typeof COUNTER_NAMES)[number];
+const createZeroCounts = () => ({
+  created: 0,
+  fires: 0,
+  succeeded: 0,
+  failedAttempts: 0,
+  deadLetters: 0,
+  unknown: 0,
+  lostAttempts: 0,
+  skips: 0,
+});
+type CounterName = keyof ReturnType<typeof createZeroCounts>;
+const COUNTER_NAMES = Object.keys(createZeroCounts()) as readonly CounterName[];
 
 export type StatisticsCounts = Readonly<Record<CounterName, number>> & { readonly lateness: LatenessSummary | null };
 
@@ -44,17 +45,6 @@ export interface StatisticsReport {
   /** The targets with slow responses. */
   readonly slowTargets: readonly SlowTarget[];
 }
-
-const createZeroCounts = (): Record<CounterName, number> => ({
-  created: 0,
-  fires: 0,
-  succeeded: 0,
-  failedAttempts: 0,
-  deadLetters: 0,
-  unknown: 0,
-  lostAttempts: 0,
-  skips: 0,
-});
 
 class Bucket {
   readonly counts = createZeroCounts();

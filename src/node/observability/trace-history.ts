@@ -1,7 +1,7 @@
 import type { StepRecord, TransitionRecord } from '../../trace/format.ts';
 import { stripEntryData } from '../../trace/sanitize-line.ts';
 import { estimateStepRecordBytes } from '../../trace/step-line.ts';
-import type { TraceTimeRange } from '../../trace/trace-page.ts';
+import type { TracePage, TraceTimeRange } from '../../trace/trace-page.ts';
 import type { TraceSelection } from '../../trace/trace-query.ts';
 import type { JournalStore } from './journal.ts';
 import {
@@ -135,7 +135,7 @@ export class TraceHistory {
    * Returns the selected records in a time range that fit in `bytesMax`, oldest first, and the number skipped. Elections
    * have priority. A query without an end prefers the newest records.
    */
-  between(fromMs: number, untilMs: number, bytesMax: number, select?: RecordSelector): TraceHistoryPage {
+  between(fromMs: number, untilMs: number, bytesMax: number, select?: RecordSelector): Omit<TracePage, 'epoch'> {
     const prefersNewest = select !== undefined && untilMs === Number.MAX_SAFE_INTEGER;
     const inRange = (records: readonly TraceHistoryRecord[]): readonly TraceHistoryRecord[] => {
       const found = records.filter(({ atMs }) => atMs >= fromMs && atMs <= untilMs);
@@ -173,12 +173,6 @@ export class TraceHistory {
     const untilMs = stall?.fromMs ?? endMs;
     return fromMs < untilMs ? { fromMs: Math.ceil(fromMs), untilMs: Math.floor(untilMs) } : null;
   }
-}
-
-interface TraceHistoryPage {
-  readonly lines: readonly TraceHistoryRecord[];
-  readonly skipped: number;
-  readonly electionsComplete?: TraceTimeRange;
 }
 
 const byLineNumber = (one: TraceHistoryRecord, other: TraceHistoryRecord): number => one.line - other.line;

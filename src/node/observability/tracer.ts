@@ -224,11 +224,7 @@ export class Tracer {
   }
 
   /** Returns the newest records after number `line`. If there are too many, the older ones are skipped. */
-  readNewest(
-    line: number,
-    limit: number,
-    bytesMax: number,
-  ): { readonly lines: readonly (StepRecord | TransitionRecord)[]; readonly skipped: number } {
+  readNewest(line: number, limit: number, bytesMax: number): Omit<TracePage, 'epoch'> {
     const oldest = Math.max(this.#first, this.#lines.length - (this.#next - 1 - line));
     let from = this.#lines.length;
     for (let bytesLeft = bytesMax; from > oldest && this.#lines.length - from < limit; from -= 1) {

@@ -10,6 +10,7 @@ import { createPartialSnapshot, type PartialSnapshot } from '../../store/snapsho
 import type { SnapshotStore } from '../../store/snapshots/snapshot-store.ts';
 import { verifyInBackground } from '../../store/state/projection-verify.ts';
 import type { GroupPaths } from '../../store/store-layout.ts';
+import type { NodeContext } from '../replication/node-context.ts';
 import { RPC_KINDS, type RpcMessage, type StateChunkRequest, type StateChunkResponse } from '../rpc/messages.ts';
 import {
   STATE_CHUNK_BYTES,
@@ -148,10 +149,8 @@ async function isSnapshotIntact(file: string, index: LogIndex): Promise<boolean>
   }
 }
 
-interface StateProviderOptions {
-  readonly core: RaftCore;
+interface StateProviderOptions extends Pick<NodeContext, 'core' | 'clock'> {
   readonly snapshots: Pick<SnapshotStore, 'make' | 'read'>;
-  readonly clock: Clock;
   readonly send: (to: MemberId, message: RpcMessage) => void;
 }
 

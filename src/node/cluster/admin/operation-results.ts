@@ -7,18 +7,15 @@ import type { CommandId } from '../../../tasks/decide/command.ts';
 import type { StateMeta } from '../../../tasks/entities.ts';
 import { findOpenOperation } from '../../../tasks/evolve/evolve-cluster.ts';
 import { OPERATION_REASON_CHARS_MAX } from '../../../tasks/limits.ts';
+import type { NodeContext } from '../../replication/node-context.ts';
 import { proposeAsync } from '../../replication/proposal-queue.ts';
-import type { Replica } from '../../replication/replica.ts';
 import type { LeaderForwarder } from '../../rpc/leader-rpc.ts';
 import { RPC_COMMITTED, type RpcRequest } from '../../rpc/messages.ts';
 import type { UnavailableReason } from '../../rpc/outcomes.ts';
 
-export interface OperationResultRecorderOptions {
-  readonly replica: Replica;
+export interface OperationResultRecorderOptions extends Pick<NodeContext, 'replica' | 'meta' | 'nextRpcId'> {
   readonly leaderForwarder: LeaderForwarder;
-  readonly meta: () => StateMeta;
   readonly nodeId: string;
-  readonly nextRpcId: () => CommandId;
 }
 
 type RecordOutcome =
