@@ -23,36 +23,27 @@ export function readTrace(text: string): ParsedTrace | UnreadableTrace {
   if (parsedHeader.header === null) return parsedHeader;
   const { header } = parsedHeader;
   const lines: TraceRecord[] = [];
+  const stop = (problem: string): ParsedTrace => ({ header, lines, problem });
   const skipped = new Map<string, number>();
   let end: EndRecord | null = null;
   let number = 1;
   for (const { row, ends } of rowsAfter(text, parsedHeader.length)) {
     number += 1;
-    if (end !== null) return { header, lines, problem: `Line ${number} comes after the end of the trace.` };
-    if (lines.length >= LINES_READ_MAX) {
-      return {
-        header,
-        lines,
-        problem: `The file has more than ${LINES_READ_MAX} lines, which is the maximum that is shown.`,
-      };
-    }
+    if (end !== null) return stop(`Line ${number} comes after the end of the trace.`);
+    if (lines.length >= LINES_READ_MAX)
+      return stop(`The file has more than ${LINES_READ_MAX} lines, which is the maximum that is shown.`);
     const line = tryParseJson(row);
-    if (line === undefined) {
-      return {
-        header,
-        lines,
-        problem: ends
-          ? describeInvalidLine(number, 'not JSON', lines.length)
-          : describeTruncation(number, lines.length),
-      };
-    }
+    if (line === undefined)
+      return stop(
+        ends ? describeInvalidLine(number, 'not JSON', lines.length) : describeTruncation(number, lines.length),
+      );
     const shape = classifyTraceRecord(line);
     if (shape === 'end') end = line as EndRecord;
     else if (shape === 'line') lines.push(line as TraceRecord);
     else if (shape === 'unknown') {
       const { what } = line as { readonly what: string };
       skipped.set(what, (skipped.get(what) ?? 0) + 1);
-    } else return { header, lines, problem: describeInvalidLine(number, shape, lines.length) };
+    } else return stop(describeInvalidLine(number, shape, lines.length));
   }
   return { header, lines, problem: checkCompleteness(header, lines.length, end, skipped) };
 }

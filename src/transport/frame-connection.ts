@@ -35,12 +35,9 @@ export class FrameConnection {
 
   constructor(options: FrameConnectionOptions) {
     this.#options = options;
-    const { access, name, pingIntervalMs, clock, subjects, connected, permitted } = options;
+    const { clock, subjects, connected } = options;
     this.#reconnecting = new ReconnectingConnection({
-      access,
-      name,
-      pingIntervalMs,
-      clock,
+      ...options,
       subscriptions: subjects.map((subject) => ({
         subject,
         onMessage: (message) => this.#onMessage(message.subject, message.data),
@@ -60,7 +57,6 @@ export class FrameConnection {
         if (what.startsWith('publish ')) this.#deniedPublish = { what, atMs: clock.monotonicMs() };
         options.refused(what);
       },
-      permitted,
     });
   }
 

@@ -58,10 +58,9 @@ export class ReconnectingConnection {
   readonly #servers: ServerState[];
   #connection: NatsConnection | null = null;
   #subscriptionSet: SubscriptionSet | null = null;
-  #closing = false;
+  readonly #closing = new AbortController();
   #isReturning = false;
   #reportedReason = '';
-  #backoff: { readonly timer: Timer; readonly end: () => void } | null = null;
 
   constructor(options: ReconnectingOptions) {
     this.#options = options;
@@ -93,9 +92,7 @@ export class ReconnectingConnection {
 
   /** Closes the connection, after a short wait to flush published messages. */
   async close(): Promise<void> {
-    this.#closing = true;
-    this.#backoff?.timer.cancel();
-    this.#backoff?.end();
+    this.#closing.abort();
     const connection = this.#connection;
     if (connection === null) return;
     await this.#withTimeout(CLOSE_FLUSH_TIMEOUT_MS, connection.flush()).catch(() => {});
@@ -103,12 +100,12 @@ export class ReconnectingConnection {
   }
 
   async #runConnectLoop(): Promise<void> {
-    for (let attempt = 0; !this.#closing; attempt += 1) {
+    for (let attempt = 0; !this.#closing.signal.aborted; attempt += 1) {
       const server = this.#servers[attempt % this.#servers.length];
       if (server === undefined) return;
       const nextAttemptMs = server.triedAtMs + RECONNECT_WAIT_MS + Math.random() * RECONNECT_JITTER_MS;
       await this.#sleep(nextAttemptMs - this.#options.clock.monotonicMs());
-      if (this.#closing) return;
+      if (this.#closing.signal.aborted) return;
       server.triedAtMs = this.#options.clock.monotonicMs();
       server.lastError = await this.#runConnection(server);
       if (this.#isReturning) [server.lastError, attempt] = ['this node returns to its own server', -1];
@@ -134,7 +131,7 @@ export class ReconnectingConnection {
       const ended = this.#watchStatus(connection, subscriptionSet);
       // Wait until the server has processed the subscriptions, so that a connected node can both send and receive.
       await this.#withTimeout(timeoutMs, Promise.race([connection.flush(), ended]));
-      if (this.#closing) return '';
+      if (this.#closing.signal.aborted) return '';
       if (connection.isClosed()) return await ended;
       this.#connection = connection;
       this.#subscriptionSet = subscriptionSet;
@@ -216,7 +213,7 @@ export class ReconnectingConnection {
     const reason = this.#servers
       .flatMap(({ url, lastError }) => (lastError === '' ? [] : [`${url}: ${lastError}`]))
       .join('; ');
-    if (!this.#closing && reason !== this.#reportedReason) this.#options.disconnected(reason);
+    if (!this.#closing.signal.aborted && reason !== this.#reportedReason) this.#options.disconnected(reason);
     this.#reportedReason = reason;
   }
 
@@ -227,11 +224,7 @@ export class ReconnectingConnection {
   }
 
   async #sleep(ms: number): Promise<void> {
-    if (ms <= 0) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.#backoff = { timer: this.#options.clock.setTimer(ms, resolve), end: resolve };
-    await promise;
-    this.#backoff = null;
+    if (ms > 0) await sleep(this.#options.clock, ms, this.#closing.signal);
   }
 }
 
