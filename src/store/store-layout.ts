@@ -33,35 +33,9 @@ export const legacyLogPath = (directory: string): string => join(directory, 'raf
  */
 export const migratedTasksPath = (directory: string): string => join(directory, 'taken-over.json');
 
-export interface GroupPaths {
-  readonly directory: string;
-  readonly log: string;
-  readonly wal: string;
-  readonly guard: string;
-  /** The replacement log and its guard file, until they are renamed over the old ones. */
-  readonly newLog: string;
-  readonly newGuard: string;
-  /** A marker file that exists if a read found a corrupt row in the log. */
-  readonly corruptionMarker: string;
-  /** The projection database. The log store only reads the applied index from it. */
-  readonly state: string;
-  /**
-   * The latest snapshot of the state. It is sent to nodes that cannot catch up from the log, and is used to rebuild a
-   * corrupt state.
-   */
-  readonly snapshot: string;
-  /** The part of an incoming snapshot that has been received so far, and the header that identifies that snapshot. */
-  readonly partial: string;
-  readonly partialHeader: string;
-  /** A marker file that exists while a snapshot replaces the state and the log. */
-  readonly installMarker: string;
-  /** The path prefix of the temporary directory in which a corrupt state is rebuilt. */
-  readonly repairDirPrefix: string;
-  /** A marker file that is written when corruption has destroyed tasks. It stays until an operator deletes it. */
-  readonly lostTasks: string;
-}
+export type GroupPaths = Readonly<ReturnType<typeof groupPaths>>;
 
-export function groupPaths(directory: string): GroupPaths {
+export function groupPaths(directory: string) {
   const groupDirectory = join(directory, 'group-0');
   const log = join(groupDirectory, 'log.db');
   const guard = join(groupDirectory, 'guard');
@@ -70,15 +44,26 @@ export function groupPaths(directory: string): GroupPaths {
     log,
     wal: `${log}-wal`,
     guard,
+    /** The replacement log and its guard file, until they are renamed over the old ones. */
     newLog: `${log}.replacement`,
     newGuard: `${guard}.replacement`,
+    /** A marker file that exists if a read found a corrupt row in the log. */
     corruptionMarker: join(groupDirectory, 'log-damaged'),
+    /** The projection database. The log store only reads the applied index from it. */
     state: join(groupDirectory, 'state.db'),
+    /**
+     * The latest snapshot of the state. It is sent to nodes that cannot catch up from the log, and is used to rebuild a
+     * corrupt state.
+     */
     snapshot: join(groupDirectory, 'snapshot.db'),
+    /** The part of an incoming snapshot that has been received so far, and the header that identifies that snapshot. */
     partial: join(groupDirectory, 'snapshot.partial'),
     partialHeader: join(groupDirectory, 'snapshot.partial-head'),
+    /** A marker file that exists while a snapshot replaces the state and the log. */
     installMarker: join(groupDirectory, 'snapshot.install'),
+    /** The path prefix of the temporary directory in which a corrupt state is rebuilt. */
     repairDirPrefix: join(groupDirectory, 'mending-'),
+    /** A marker file that is written when corruption has destroyed tasks. It stays until an operator deletes it. */
     lostTasks: join(groupDirectory, 'lost-tasks'),
   };
 }

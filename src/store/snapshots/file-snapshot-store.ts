@@ -9,7 +9,6 @@ import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import { type LogStore, StorageRefused } from '../log/log-store.ts';
 import { appendSparse } from '../sparse-file.ts';
-import type { Projection } from '../state/projection.ts';
 import { verifyInBackground } from '../state/projection-verify.ts';
 import type { SqliteProjection } from '../state/sqlite-projection.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
@@ -42,9 +41,9 @@ export interface FileSnapshotStore extends SnapshotStore {
 }
 
 export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnapshotStore {
-  const { directory, projection, log, clock } = options;
+  const { directory, projection, log } = options;
   const paths = groupPaths(directory.path);
-  const copies = createSnapshotCopies({ file: paths.snapshot, projection, log, clock });
+  const copies = createSnapshotCopies(paths.snapshot, options);
   const partial = createPartialSnapshot(paths, deleteOwnSnapshot);
 
   /**
@@ -106,17 +105,6 @@ export function createFileSnapshotStore(options: FileSnapshotOptions): FileSnaps
 }
 
 /**
- * The snapshots that are being served to other nodes. Only one snapshot file exists on disk. Compaction also writes it,
- * and a corrupt state is rebuilt from it. An older snapshot exists only as an open file descriptor, so a crash leaves
- * no garbage.
- */
-interface SnapshotCopies {
-  make(): Promise<SnapshotCopy>;
-  read(snapshotId: string, offset: number, maxBytes: number): Promise<SnapshotChunk | null>;
-  close(): Promise<void>;
-}
-
-/**
  * A snapshot that has not been read for this long is closed, which frees its disk space. A receiver that returns later
  * gets a newer snapshot.
  */
@@ -129,14 +117,12 @@ interface OpenCopy {
   idle: Timer;
 }
 
-interface SnapshotCopiesOptions {
-  readonly file: string;
-  readonly projection: Projection;
-  readonly log: LogStore;
-  readonly clock: Clock;
-}
-
-function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOptions): SnapshotCopies {
+/**
+ * The snapshots that are being served to other nodes. Only one snapshot file exists on disk. Compaction also writes it,
+ * and a corrupt state is rebuilt from it. An older snapshot exists only as an open file descriptor, so a crash leaves
+ * no garbage.
+ */
+function createSnapshotCopies(file: string, { projection, log, clock }: FileSnapshotOptions) {
   /** The open snapshots in LRU order, least recently read first. */
   const openCopies = new Map<string, OpenCopy>();
 
@@ -157,11 +143,7 @@ function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOp
    * Opens the snapshot file and reads its last index. Compaction may replace the file between those two steps, so the
    * inode is compared afterwards.
    */
-  async function openNewest(): Promise<{
-    readonly handle: FileHandle;
-    readonly index: number;
-    readonly bytes: number;
-  }> {
+  async function openNewest() {
     for (;;) {
       const handle = await open(file, 'r');
       try {
@@ -191,7 +173,7 @@ function createSnapshotCopies({ file, projection, log, clock }: SnapshotCopiesOp
       for (const oldest of [...openCopies.values()].slice(0, -RETAINED_SNAPSHOTS_MAX)) await release(oldest);
       return copy;
     },
-    async read(snapshotId, offset, maxBytes) {
+    async read(snapshotId: string, offset: number, maxBytes: number) {
       const openCopy = openCopies.get(snapshotId);
       if (openCopy === undefined || offset >= openCopy.copy.bytes) return null;
       openCopy.idle.cancel();

@@ -330,65 +330,31 @@ export interface EntityChange<V, N> {
   readonly weight: number;
 }
 
+/** The memory overhead of each entry in bytes, in addition to its strings. */
+const ENTRY_OVERHEAD_BYTES = 100;
+const ABSENT: CleanEntry<never> = { value: undefined, weight: 0 };
+
+type Collection<V, N> = ReturnType<typeof createCollection<V, N>>;
+
 /**
  * All entities of one kind, in four layers: overlay (changed since the last freeze), flushing (being written), cache
  * (identical to the file) and pinned (loaded for the next entry). A lookup uses the first layer that has the key. The
  * layers also hold negative entries for keys that do not exist, and a filter can prove that without a lookup.
  */
-interface Collection<V, N> {
-  readonly overlaySize: number;
-  readonly overlayWeight: number;
-  readonly cacheSize: number;
-  /** Whether any layer has the key, including as a negative entry. */
-  has(key: string): boolean;
-  /** Throws if the key was not loaded, because a guess could make the states of the nodes diverge (invariant I4). */
-  get(key: string): V | undefined;
-  /** Returns the change for this key in the overlay layer only, or undefined if there is none. */
-  pending(key: string): EntityChange<V, N> | undefined;
-  put(key: string, value: V | undefined, note: N): void;
-  set(key: string, change: EntityChange<V, N>): void;
-  /**
-   * Caches an entity that was read from the file. An entry that is already in memory wins, because it is never older
-   * than the file.
-   */
-  cacheLoaded(key: string, entry: CleanEntry<V>, pin: boolean): void;
-  /** Keeps an entity in memory until `unpin`. */
-  pin(key: string): void;
-  /** Like `pin`, for a key that the file is known not to have. */
-  pinAsAbsent(key: string): void;
-  unpin(): void;
-  /** Moves the overlay to the flushing layer, which must be empty. */
-  freeze(): ReadonlyMap<string, EntityChange<V, N>>;
-  /**
-   * Moves flushed entities to the cache until `shouldYield()` returns true. Call this after the commit. Returns whether
-   * all entities were moved.
-   */
-  moveFlushedToCache(shouldYield: () => boolean): boolean;
-  /** Returns the unflushed change that supersedes the row in the file, if there is one. */
-  unflushedChange(key: string): EntityChange<V, N> | undefined;
-  /** Calls `visit` with the latest unflushed change of every key that has one. */
-  forEachUnflushed(visit: (key: string, change: EntityChange<V, N>) => void): void;
-  /** Discards all layers, after the file has been replaced. */
-  clear(): void;
-}
-
-/** The memory overhead of each entry in bytes, in addition to its strings. */
-const ENTRY_OVERHEAD_BYTES = 100;
-const ABSENT: CleanEntry<never> = { value: undefined, weight: 0 };
-
 function createCollection<V, N>(
   kind: string,
   weightOf: (value: V) => number,
   limits: CacheLimits,
   isCached: (change: EntityChange<V, N>) => boolean,
   filter?: KeyFilter,
-): Collection<V, N> {
+) {
   let overlay = new Map<string, EntityChange<V, N>>();
   let flushing = new Map<string, EntityChange<V, N>>();
   const cache = createCache<V>(limits);
   const pinned = new Map<string, CleanEntry<V>>();
   let overlayWeight = 0;
 
+  /** Returns the unflushed change that supersedes the row in the file, if there is one. */
   const unflushedChange = (key: string): EntityChange<V, N> | undefined => overlay.get(key) ?? flushing.get(key);
   /**
    * A one-entry cache of the most recent lookup, because deciding or applying an event reads the same key many times in
@@ -416,6 +382,7 @@ function createCollection<V, N>(
   }
 
   return {
+    /** Throws if the key was not loaded, because a guess could make the states of the nodes diverge (invariant I4). */
     get overlaySize() {
       return overlay.size;
     },
@@ -425,28 +392,36 @@ function createCollection<V, N>(
     get cacheSize() {
       return cache.size;
     },
-    has: (key) => lookup(key) !== undefined,
-    get(key) {
+    /** Whether any layer has the key, including as a negative entry. */
+    has: (key: string) => lookup(key) !== undefined,
+    get(key: string) {
       const entry = lookup(key);
       if (entry === undefined) throw new InvariantBroken('I4', `${kind} ${key} is used before it was loaded`);
       return entry.value;
     },
-    pending: (key) => overlay.get(key),
-    put(key, value, note) {
+    /** Returns the change for this key in the overlay layer only, or undefined if there is none. */
+    pending: (key: string) => overlay.get(key),
+    put(key: string, value: V | undefined, note: N) {
       set(key, { value, note, weight: ENTRY_OVERHEAD_BYTES + (value === undefined ? 0 : weightOf(value)) });
     },
     set,
-    cacheLoaded(key, entry, pin) {
+    /**
+     * Caches an entity that was read from the file. An entry that is already in memory wins, because it is never older
+     * than the file.
+     */
+    cacheLoaded(key: string, entry: CleanEntry<V>, pin: boolean) {
       const current = lookup(key) ?? entry;
       lastKey = null;
       if (pin) pinned.set(key, current);
       if (current === entry) cache.set(key, { value: entry.value, weight: ENTRY_OVERHEAD_BYTES + entry.weight });
     },
-    pin(key) {
+    /** Keeps an entity in memory until `unpin`. */
+    pin(key: string) {
       const entry = lookup(key);
       if (entry !== undefined) pinned.set(key, entry);
     },
-    pinAsAbsent(key) {
+    /** Like `pin`, for a key that the file is known not to have. */
+    pinAsAbsent(key: string) {
       pinned.set(key, lookup(key) ?? ABSENT);
       lastKey = null;
     },
@@ -454,14 +429,19 @@ function createCollection<V, N>(
       lastKey = null;
       pinned.clear();
     },
-    freeze() {
+    /** Moves the overlay to the flushing layer, which must be empty. */
+    freeze(): ReadonlyMap<string, EntityChange<V, N>> {
       if (flushing.size > 0) throw new Error('a flush started while another was in progress');
       flushing = overlay;
       overlay = new Map();
       overlayWeight = 0;
       return flushing;
     },
-    moveFlushedToCache(shouldYield) {
+    /**
+     * Moves flushed entities to the cache until `shouldYield()` returns true. Call this after the commit. Returns whether
+     * all entities were moved.
+     */
+    moveFlushedToCache(shouldYield: () => boolean) {
       lastKey = null;
       for (const [key, change] of flushing) {
         if (shouldYield()) return false;
@@ -474,10 +454,12 @@ function createCollection<V, N>(
       return true;
     },
     unflushedChange,
-    forEachUnflushed(visit) {
+    /** Calls `visit` with the latest unflushed change of every key that has one. */
+    forEachUnflushed(visit: (key: string, change: EntityChange<V, N>) => void) {
       for (const [key, change] of overlay) visit(key, change);
       for (const [key, change] of flushing) if (!overlay.has(key)) visit(key, change);
     },
+    /** Discards all layers, after the file has been replaced. */
     clear() {
       lastKey = null;
       overlay = new Map();
@@ -610,15 +592,7 @@ interface CacheLimits {
  * generation. When that is full, it becomes the old generation, and the previous old one is dropped. The cache is
  * limited by count and by size, because one callback body can be as large as a thousand tasks.
  */
-interface Cache<V> {
-  readonly size: number;
-  get(key: string): CleanEntry<V> | undefined;
-  set(key: string, entry: CleanEntry<V>): void;
-  delete(key: string): void;
-  clear(): void;
-}
-
-function createCache<V>({ entriesMax, weightMax }: CacheLimits): Cache<V> {
+function createCache<V>({ entriesMax, weightMax }: CacheLimits) {
   let young = new Map<string, CleanEntry<V>>();
   let old = new Map<string, CleanEntry<V>>();
   let youngWeight = 0;
@@ -641,7 +615,7 @@ function createCache<V>({ entriesMax, weightMax }: CacheLimits): Cache<V> {
     get size() {
       return young.size + old.size;
     },
-    get(key) {
+    get(key: string) {
       const entry = young.get(key);
       if (entry !== undefined) return entry;
       const aged = old.get(key);
@@ -653,7 +627,7 @@ function createCache<V>({ entriesMax, weightMax }: CacheLimits): Cache<V> {
       return aged;
     },
     set,
-    delete(key) {
+    delete(key: string) {
       const entry = young.get(key);
       if (entry !== undefined) {
         youngWeight -= entry.weight;

@@ -3,13 +3,7 @@ import type { Clock, Timer } from '../../lib/base/clock.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import { hasCompactRuns } from '../../tasks/retention/run-conversion.ts';
 import type { TaskId } from '../../tasks/task.ts';
-import {
-  isCorruptionError,
-  type LastIncluded,
-  type LastIncludedSource,
-  readLastIncludedAt,
-  StorageFailed,
-} from '../log/log-store.ts';
+import { isCorruptionError, type LastIncludedSource, readLastIncludedAt, StorageFailed } from '../log/log-store.ts';
 import type { Creations, FrozenOverlay, Overlay } from './overlay.ts';
 import type { ProjectionClient } from './projection-client.ts';
 import {
@@ -23,41 +17,7 @@ import {
 } from './projection-limits.ts';
 import type { CreatedTasks, FlushSlice, OpenedStateMetadata } from './projection-protocol.ts';
 import { toExecutionRow, toTaskRow } from './rows/row-columns.ts';
-import { encodeIdempotencyRecord, encodeMeta, type ProjectionCounts, parseRunKey } from './rows/rows.ts';
-
-/**
- * Write-behind flushing of the projection: overlay → flushing → file.
- *
- * Invariants: at most one flush runs at a time, and flush requests that arrive meanwhile share the next one. The
- * applied index is written in the same transaction as the rows, so the file always contains the state at exactly one
- * index (I4).
- */
-interface Flusher {
-  readonly durableIndex: LogIndex;
-  readonly hash: string;
-  readonly counts: ProjectionCounts;
-  readonly lastIncluded: LastIncluded | null;
-  /** Sets the log from which each flush reads its last included term and configuration. */
-  attachLog(log: LastIncludedSource): void;
-  readonly failure: Error | undefined;
-  /** Resolves when everything that was applied before this call is durable. */
-  flush(): Promise<void>;
-  /**
-   * Call this after each applied entry. Starts a flush if a threshold is reached, and otherwise starts the flush timer.
-   */
-  scheduleFlush(): void;
-  /**
-   * Backpressure: resolves immediately if the overlay is within its limits, and otherwise once a flush has freed
-   * capacity. Rejects after a failure.
-   */
-  waitForCapacity(): Promise<void>;
-  fail(error: Error): void;
-  onFailure(listener: (error: Error) => void): void;
-  /** Replaces the file. Waits for a running flush, and holds back new flushes until `replace` is done. */
-  replaceFile(replace: () => Promise<OpenedStateMetadata>): Promise<void>;
-  /** Stops automatic flushes and waits for the running one. */
-  stop(): Promise<void>;
-}
+import { encodeIdempotencyRecord, encodeMeta, parseRunKey } from './rows/rows.ts';
 
 interface FlushOptions {
   readonly clock: Clock;
@@ -72,7 +32,14 @@ interface FlushOptions {
   readonly serializeRejections: (through: LogIndex) => string;
 }
 
-export function createFlusher(overlay: Overlay, link: ProjectionClient, options: FlushOptions): Flusher {
+/**
+ * Write-behind flushing of the projection: overlay → flushing → file.
+ *
+ * Invariants: at most one flush runs at a time, and flush requests that arrive meanwhile share the next one. The
+ * applied index is written in the same transaction as the rows, so the file always contains the state at exactly one
+ * index (I4).
+ */
+export function createFlusher(overlay: Overlay, link: ProjectionClient, options: FlushOptions) {
   const { clock, flushAtEntities, flushAfterMs } = options;
   let durableIndex = link.opened.index;
   let { hash, counts, lastIncluded } = link.opened;
@@ -160,6 +127,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
     return next;
   }
 
+  /** Resolves when everything that was applied before this call is durable. */
   async function flush(): Promise<void> {
     try {
       await flushOnce();
@@ -188,6 +156,9 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
     flush().catch(() => undefined);
   };
 
+  /**
+   * Call this after each applied entry. Starts a flush if a threshold is reached, and otherwise starts the flush timer.
+   */
   function scheduleFlush(): void {
     if (stopped || replacing || running !== undefined || overlay.appliedIndex === durableIndex) return;
     if (failure !== undefined || corruption !== undefined) return;
@@ -208,7 +179,8 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
     get lastIncluded() {
       return lastIncluded;
     },
-    attachLog(ends) {
+    /** Sets the log from which each flush reads its last included term and configuration. */
+    attachLog(ends: LastIncludedSource) {
       log = ends;
     },
     get failure() {
@@ -216,12 +188,17 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
     },
     flush,
     scheduleFlush,
+    /**
+     * Backpressure: resolves immediately if the overlay is within its limits, and otherwise once a flush has freed
+     * capacity. Rejects after a failure.
+     */
     async waitForCapacity() {
       while (hasReachedLimit(OVERLAY_BACKPRESSURE_FACTOR)) await flush();
       if (failure !== undefined) throw failure;
     },
     fail,
-    async replaceFile(replace) {
+    /** Replaces the file. Waits for a running flush, and holds back new flushes until `replace` is done. */
+    async replaceFile(replace: () => Promise<OpenedStateMetadata>) {
       replacing = true;
       // Another caller that was waiting for the same flush may have started a new one.
       do await waitUntilIdle();
@@ -239,10 +216,11 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
         });
       return running;
     },
-    onFailure(listener) {
+    onFailure(listener: (error: Error) => void) {
       if (failure === undefined) listeners.push(listener);
       else listener(failure);
     },
+    /** Stops automatic flushes and waits for the running one. */
     stop() {
       stopped = true;
       return waitUntilIdle();

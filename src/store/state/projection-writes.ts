@@ -48,18 +48,6 @@ import {
 } from './rows/rows.ts';
 import { prepareRunConversion } from './rows/run-conversion.ts';
 
-/** Writes to the state file. A flush is one transaction that consists of several slices. */
-interface ProjectionWrites {
-  readonly state: StateFileMetadata;
-  /** Writes one slice. The first slice of a flush begins the transaction. */
-  apply(slice: FlushSlice): void;
-  /** Converts the next stored runs up to a task, after all slices. Returns true if none is left. */
-  convertRuns(throughTaskId: TaskId): boolean;
-  /** Writes the applied index and the remaining metadata, and commits durably. */
-  commit(end: WorkerRequest<'commit'>): void;
-  rollback(): void;
-}
-
 /** The indexes and side tables that every write keeps up to date. */
 interface StateIndexes {
   readonly executionIndex: ExecutionIndex;
@@ -81,11 +69,8 @@ interface WriteContext extends StateIndexes {
   readonly isNew: (taskId: TaskId) => boolean;
 }
 
-export function createProjectionWrites(
-  database: Database.Database,
-  opened: StateFileMetadata,
-  indexes: StateIndexes,
-): ProjectionWrites {
+/** Writes to the state file. A flush is one transaction that consists of several slices. */
+export function createProjectionWrites(database: Database.Database, opened: StateFileMetadata, indexes: StateIndexes) {
   const { executionIndex, listedTasks, recurringTasks, failedTasks, executionParts, finishedJobs } = indexes;
   let state = opened;
   let storedMeta = decodeMeta(opened.meta);
@@ -118,7 +103,8 @@ export function createProjectionWrites(
     get state() {
       return state;
     },
-    apply(slice) {
+    /** Writes one slice. The first slice of a flush begins the transaction. */
+    apply(slice: FlushSlice) {
       begin();
       for (const row of slice.executions) putExecution(row);
       executionIndex.added.write();
@@ -135,7 +121,8 @@ export function createProjectionWrites(
       for (const row of slice.keys) putKey(row);
       for (const key of slice.removedKeys) removeKey(key);
     },
-    convertRuns(throughTaskId) {
+    /** Converts the next stored runs up to a task, after all slices. Returns true if none is left. */
+    convertRuns(throughTaskId: TaskId) {
       begin();
       const start = {
         taskId: storedMeta.runsConvertedThrough ?? INITIAL_STATE_META.lastTaskId,
@@ -146,7 +133,8 @@ export function createProjectionWrites(
       convertedThrough = through;
       return through === null;
     },
-    commit({ index, meta, lastIncluded, refused }) {
+    /** Writes the applied index and the remaining metadata, and commits durably. */
+    commit({ index, meta, lastIncluded, refused }: WorkerRequest<'commit'>) {
       begin();
       keyTags.writePending();
       failingRows.writePending();

@@ -141,13 +141,7 @@ export function rebuildStaleDerivedTables(database: Database.Database, appliedIn
  * Maintains the `missed` table. A misfire writes only the changed rows, and any other change to a definition costs one
  * lookup.
  */
-interface MissedTableWriter {
-  /** Replaces the rows of a task. `missed` contains all skipped due times that are still in the task's event list. */
-  put(id: bigint, missed: readonly MissedDueTimes[]): void;
-  remove(id: bigint): void;
-}
-
-export function createMissedRunsWriter(database: Database.Database): MissedTableWriter {
+export function createMissedRunsWriter(database: Database.Database) {
   const selectRows = database
     .prepare<[bigint], readonly [at: number, fromAt: number, throughAt: number]>(
       'SELECT at, from_at, through_at FROM missed WHERE task_id = ?',
@@ -160,7 +154,8 @@ export function createMissedRunsWriter(database: Database.Database): MissedTable
   const remove = database.prepare<[bigint]>('DELETE FROM missed WHERE task_id = ?');
   const rows = createRowPresence(database, 'missed');
   return {
-    put(id, missed) {
+    /** Replaces the rows of a task. `missed` contains all skipped due times that are still in the task's event list. */
+    put(id: bigint, missed: readonly MissedDueTimes[]) {
       const stored = rows.mayExist ? selectRows.all(id) : [];
       const storedKeys = new Set(stored.map((row) => row.join(' ')));
       const wantedKeys = new Set(missed.map(({ atMs, fromMs, throughMs }) => `${atMs} ${fromMs} ${throughMs}`));
@@ -168,19 +163,10 @@ export function createMissedRunsWriter(database: Database.Database): MissedTable
       for (const { atMs, fromMs, throughMs } of missed)
         if (!storedKeys.has(`${atMs} ${fromMs} ${throughMs}`)) rows.onAdded(add.run(id, atMs, fromMs, throughMs));
     },
-    remove(id) {
+    remove(id: bigint) {
       if (rows.mayExist) rows.onRemoved(remove.run(id));
     },
   };
-}
-
-interface FailingTableWriter {
-  put(id: bigint, run: number, state: ExecutionState, failure: FailureSpan | null): void;
-  /** A task that is listed because of the removed run stays listed only if an earlier run is failing too. */
-  removeRun(id: bigint, run: number): void;
-  remove(id: bigint): void;
-  /** Writes the failures of a flush. Its runs arrive in any order, so all successes must have been written first. */
-  writePending(): void;
 }
 
 /** How many runs before a removed one are searched for another failure. */
@@ -189,7 +175,7 @@ const EARLIER_RUNS_MAX = 20;
 export function createFailingTasksWriter(
   database: Database.Database,
   verifyRow: (kind: 'execution', key: string, document: string, hash: bigint) => string,
-): FailingTableWriter {
+) {
   type Row = { readonly id: bigint; readonly run: number; readonly sinceMs: number };
   // The same rule as `listFailingRuns`. A failure that the row already covers skips the scan of the later runs, which
   // would make retrying all dead letters of a task quadratic.
@@ -232,19 +218,21 @@ export function createFailingTasksWriter(
   }
 
   return {
-    put(id, run, state, failure) {
+    put(id: bigint, run: number, state: ExecutionState, failure: FailureSpan | null) {
       if (failure !== null) failures.push({ id, run, ...failure });
       else if (state === 'succeeded' && rows.mayExist) rows.onRemoved(succeeded.run(id, run));
     },
-    removeRun(id, run) {
+    /** A task that is listed because of the removed run stays listed only if an earlier run is failing too. */
+    removeRun(id: bigint, run: number) {
       const sinceMs = rows.mayExist ? sinceOf.get(id, run) : undefined;
       if (sinceMs === undefined) return;
       rows.onRemoved(remove.run(id));
       removed.push({ id, run, sinceMs });
     },
-    remove(id) {
+    remove(id: bigint) {
       if (rows.mayExist) rows.onRemoved(remove.run(id));
     },
+    /** Writes the failures of a flush. Its runs arrive in any order, so all successes must have been written first. */
     writePending() {
       for (const row of removed.splice(0)) addEarlierFailures(row);
       for (const failure of failures.splice(0)) {
@@ -268,27 +256,23 @@ export function createMissedDeadlinesWriter(database: Database.Database): (id: b
   };
 }
 
+export type RowPresence = ReturnType<typeof createRowPresence>;
+
 /**
  * Caches whether a table has any rows. The derived tables are usually empty, and every run would
  * otherwise query them.
  */
-export interface RowPresence {
-  readonly mayExist: boolean;
-  onAdded(result: Database.RunResult): void;
-  onRemoved(result: Database.RunResult): void;
-}
-
-export function createRowPresence(database: Database.Database, table: string): RowPresence {
+export function createRowPresence(database: Database.Database, table: string) {
   const any = database.prepare<[], number>(`SELECT EXISTS (SELECT 1 FROM ${table})`).pluck();
   let mayExist = any.get() === 1;
   return {
     get mayExist() {
       return mayExist;
     },
-    onAdded({ changes }) {
+    onAdded({ changes }: Database.RunResult) {
       mayExist ||= changes > 0;
     },
-    onRemoved({ changes }) {
+    onRemoved({ changes }: Database.RunResult) {
       // A rollback would restore rows, but nothing is written to the file after a rollback.
       if (changes > 0) mayExist = any.get() === 1;
     },
