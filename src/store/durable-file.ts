@@ -1,4 +1,4 @@
-import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, statSync, writeSync } from 'node:fs';
+import { fsyncSync, mkdirSync, renameSync, statSync, writeSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { openFile } from './closing.ts';
 
@@ -23,12 +23,10 @@ export function syncFile(path: string): void {
  */
 export function writeFileDurably(path: string, content: string): void {
   const temporary = `${path}.new`;
-  const handle = openSync(temporary, 'w', 0o600);
-  try {
-    writeSync(handle, content);
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
+  {
+    using file = openFile(temporary, 'w', 0o600);
+    writeSync(file.fd, content);
+    fsyncSync(file.fd);
   }
   renameSync(temporary, path);
   syncDirectory(dirname(path));

@@ -45,13 +45,11 @@ export function addBackupRecord(
   if (appliedIndex !== end.index)
     throw corruptBackupError(copy, `it ends at entry ${appliedIndex} instead of ${end.index}`);
   const record: BackupRecord = { ...metadata, ...end, stateHash };
-  const database = new Database(copy, { fileMustExist: true });
-  try {
+  {
+    using database = closing(new Database(copy, { fileMustExist: true }));
     database.exec('CREATE TABLE backup (record TEXT NOT NULL) STRICT');
     const settings = computeSettingsChecksums(meta);
     database.prepare('INSERT INTO backup VALUES (?)').run(toChecksummedJson({ ...record, settings }));
-  } finally {
-    database.close();
   }
   syncFile(copy);
   return record;
