@@ -382,7 +382,6 @@ function createCollection<V, N>(
   }
 
   return {
-    /** Throws if the key was not loaded, because a guess could make the states of the nodes diverge (invariant I4). */
     get overlaySize() {
       return overlay.size;
     },
@@ -394,6 +393,7 @@ function createCollection<V, N>(
     },
     /** Whether any layer has the key, including as a negative entry. */
     has: (key: string) => lookup(key) !== undefined,
+    /** Throws if the key was not loaded, because a guess could make the states of the nodes diverge (invariant I4). */
     get(key: string) {
       const entry = lookup(key);
       if (entry === undefined) throw new InvariantBroken('I4', `${kind} ${key} is used before it was loaded`);
@@ -438,8 +438,8 @@ function createCollection<V, N>(
       return flushing;
     },
     /**
-     * Moves flushed entities to the cache until `shouldYield()` returns true. Call this after the commit. Returns whether
-     * all entities were moved.
+     * Moves flushed entities to the cache until `shouldYield()` returns true. Call this after the commit. Returns
+     * whether all entities were moved.
      */
     moveFlushedToCache(shouldYield: () => boolean) {
       lastKey = null;

@@ -170,34 +170,23 @@ function deserializeError(operation: string, { name, message, code, remedy }: Se
 }
 
 /**
- * A projection client that repairs corruption transparently. A request that hits corruption waits until the file has
- * been replaced and is then retried, so callers only see a delay.
- */
-interface RepairingClient extends ProjectionClient {
-  setRepairHandler(repair: (corruption: Error) => Promise<void>): void;
-  /** Starts a repair, or joins the one in progress. Only one repair runs at a time. */
-  repair(corruption: Error): Promise<void>;
-  /** Retries `work` after each repair, until it completes against an intact file. */
-  retryOnCorruption<T>(work: () => Promise<T>): Promise<T>;
-  /** Runs `replace` and holds back all requests until it is done. */
-  withReplacement<T>(replace: () => Promise<T>): Promise<T>;
-  /** Rejects further replacements and waits for the current one. */
-  stop(): Promise<void>;
-}
-
-/**
  * The maximum number of repairs per request before the error is reported. Repeated corruption of new files means that
  * the disk is faulty.
  */
 const REPAIRS_MAX = 3;
 
-export function createRepairingClient(client: ProjectionClient): RepairingClient {
+/**
+ * A projection client that repairs corruption transparently. A request that hits corruption waits until the file has
+ * been replaced and is then retried, so callers only see a delay.
+ */
+export function createRepairingClient(client: ProjectionClient) {
   let repairHandler: ((corruption: Error) => Promise<void>) | undefined;
   let repairInProgress: Promise<void> | undefined;
   let replacement: Promise<unknown> | undefined;
   let fileGeneration = 0;
   let stopped = false;
 
+  /** Starts a repair, or joins the one in progress. Only one repair runs at a time. */
   function repair(corruption: Error): Promise<void> {
     if (repairHandler === undefined) return Promise.reject(corruption);
     repairInProgress ??= repairHandler(corruption).finally(() => {
@@ -206,6 +195,7 @@ export function createRepairingClient(client: ProjectionClient): RepairingClient
     return repairInProgress;
   }
 
+  /** Retries `work` after each repair, until it completes against an intact file. */
   async function retryOnCorruption<T>(work: () => Promise<T>): Promise<T> {
     for (let repairs = 0; ;) {
       if (replacement !== undefined) await replacement.catch(() => undefined);
@@ -222,15 +212,19 @@ export function createRepairingClient(client: ProjectionClient): RepairingClient
     }
   }
 
+  const retryRequest: ProjectionClient['request'] = (name, request, onResponse) =>
+    retryOnCorruption(() => client.request(name, request, onResponse));
+
   return {
     ...client,
-    request: (name, request, onResponse) => retryOnCorruption(() => client.request(name, request, onResponse)),
-    setRepairHandler(handler) {
+    request: retryRequest,
+    setRepairHandler(handler: typeof repair) {
       repairHandler = handler;
     },
     repair,
     retryOnCorruption,
-    async withReplacement(replace) {
+    /** Runs `replace` and holds back all requests until it is done. */
+    async withReplacement<T>(replace: () => Promise<T>) {
       if (stopped) throw new StorageRefused('io', 'the projection is being closed', 'Start the node again.');
       const replaced = replace();
       replacement = replaced;
@@ -241,6 +235,7 @@ export function createRepairingClient(client: ProjectionClient): RepairingClient
         replacement = undefined;
       }
     },
+    /** Rejects further replacements and waits for the current one. */
     async stop() {
       stopped = true;
       await replacement?.catch(() => undefined);
