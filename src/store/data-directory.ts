@@ -90,6 +90,10 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
   try {
     let record = nextIncarnationRecord(path, nodeId);
     writeIdentity(path, record);
+    const update = (changes: Partial<IdentityRecord>): void => {
+      record = { ...record, ...changes };
+      writeIdentity(path, record);
+    };
     return {
       path,
       get identity() {
@@ -99,29 +103,20 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
       get format() {
         return record.format;
       },
-      joinCluster(clusterId) {
-        record = { ...record, clusterId, joined: true };
-        writeIdentity(path, record);
-      },
+      joinCluster: (clusterId) => update({ clusterId, joined: true }),
       get logCreated() {
         return record.logCreated;
       },
       get joined() {
         return record.joined === true;
       },
-      markLogCreated() {
-        record = { ...record, logCreated: true };
-        writeIdentity(path, record);
-      },
+      markLogCreated: () => update({ logCreated: true }),
       raiseIncarnation(incarnation) {
-        record = { ...record, incarnation: Math.max(record.incarnation, incarnation) as Incarnation };
-        writeIdentity(path, record);
+        update({ incarnation: Math.max(record.incarnation, incarnation) as Incarnation });
       },
       raiseFormat(configuration) {
         const format = selectStoreFormatVersion(configuration);
-        if (format <= record.format) return;
-        record = { ...record, format };
-        writeIdentity(path, record);
+        if (format > record.format) update({ format });
       },
       close: () => lock.close(),
     };
@@ -183,10 +178,7 @@ export function readIdentity(path: string): IdentityRecord | undefined {
   }
   const records = present.map((file) => parseIdentity(path, readFileSync(file, 'utf8')));
   const intact = records.filter((record) => record !== undefined);
-  const latest = intact.reduce<IdentityRecord | undefined>(
-    (best, record) => (best === undefined || record.incarnation > best.incarnation ? record : best),
-    undefined,
-  );
+  const [latest] = intact.sort((a, b) => b.incarnation - a.incarnation);
   if (latest?.restoring === true)
     throw new StorageRefused(
       'damaged',

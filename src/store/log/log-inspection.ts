@@ -57,6 +57,8 @@ export type LogInspection =
       readonly lastIndex: LogIndex | undefined;
     };
 
+export type CorruptInspection = LogInspection & { kind: 'damaged' };
+
 export type LogCorruption =
   | { readonly kind: 'missing-file'; readonly file: 'log.db' | 'guard' }
   | { readonly kind: 'wal'; readonly offsetBytes: number; readonly reason: string }
@@ -262,9 +264,7 @@ function checksumAt(database: Database.Database, base: StoredLogBase, index: Log
 }
 
 /** Marks a log as corrupt that is intact in itself but does not match its projection. */
-export const toCorruptInspection = (
-  inspection: LogInspection & { kind: 'whole' },
-): LogInspection & { kind: 'damaged' } => ({
+export const toCorruptInspection = (inspection: LogInspection & { kind: 'whole' }): CorruptInspection => ({
   kind: 'damaged',
   corruptions: [],
   guard: { ...inspection.hardState, lastIndex: inspection.tail.index, checksum: inspection.tail.checksum },

@@ -7,7 +7,7 @@ import type { DataDirectory } from '../data-directory.ts';
 import { syncDirectory, writeFileDurably } from '../durable-file.ts';
 import type { GroupPaths } from '../store-layout.ts';
 import { openGuardFile } from './guard-file.ts';
-import { type LogInspection, toCorruptInspection } from './log-inspection.ts';
+import { type CorruptInspection, type LogInspection, toCorruptInspection } from './log-inspection.ts';
 import {
   baseToLogTail,
   buildNextRow,
@@ -106,8 +106,6 @@ function recoverLog(
   return true;
 }
 
-type CorruptInspection = LogInspection & { kind: 'damaged' };
-
 function recoveredLogEnd(
   prefix: IntactPrefix | undefined,
   { appliedIndex, lastIncluded }: AppliedPosition,
@@ -159,10 +157,7 @@ export const prefixContainsAppliedPosition = (
  * Finds the intact prefix of a corrupt log without modifying it. Returns undefined if the base is corrupt, because no
  * row can then be verified.
  */
-export function findIntactPrefix(
-  path: string,
-  inspection: LogInspection & { kind: 'damaged' },
-): IntactPrefix | undefined {
+export function findIntactPrefix(path: string, inspection: CorruptInspection): IntactPrefix | undefined {
   const { base } = inspection;
   if (base === undefined) return undefined;
   let tail = baseToLogTail(base);

@@ -2,7 +2,7 @@ import { existsSync, rmSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import type { LogIndex } from '../../raft/types.ts';
 import { formatChecksum, isNonNegativeInteger } from '../checksummed-json.ts';
-import type { LogInspection } from '../log/log-inspection.ts';
+import type { CorruptInspection } from '../log/log-inspection.ts';
 import {
   type IntactPrefix,
   type PlannedHardState,
@@ -35,15 +35,12 @@ export type TruncationPlan =
   | { readonly kind: 'rest-on-projection'; readonly base: StoredLogBase; readonly hardState: PlannedHardState }
   | { readonly kind: 'impossible'; readonly reason: string };
 
-type CorruptInspection = LogInspection & { kind: 'damaged' };
-
 export function planTruncation(
   inspection: CorruptInspection,
   prefix: IntactPrefix | undefined,
   applied: AppliedIndexResult,
 ): TruncationPlan {
   const hardState = planHardState(inspection, prefix);
-  const lastIndex = prefix?.tail.index;
   const containsStateEnd =
     applied.kind === 'at' &&
     prefix !== undefined &&
@@ -61,12 +58,13 @@ export function planTruncation(
     const base = { index: applied.index, term: hardState.term, checksum, configuration, endBytes };
     return { kind: 'rest-on-projection', base, hardState };
   }
-  if (prefix === undefined || lastIndex === undefined)
+  if (prefix === undefined)
     return {
       kind: 'impossible',
       reason: 'the beginning of the log cannot be read, and there is no state.db to continue from',
     };
   const { base } = prefix;
+  const lastIndex = prefix.tail.index;
   if (applied.kind === 'at') {
     if (applied.index < base.index)
       return {

@@ -20,10 +20,8 @@ export interface RunRef {
  * A position in the order of due work: by time, then task, then run. Run 0 is the due time of the task itself. Any
  * other run is the next attempt of that execution.
  */
-export interface DuePosition {
+export interface DuePosition extends RunRef {
   readonly dueAtMs: number;
-  readonly taskId: TaskId;
-  readonly run: number;
 }
 
 /** Returns a position after every task and run of this instant. */

@@ -94,13 +94,6 @@ export async function openProjectionClient(
   let exitError: Error | undefined;
 
   const exited = new Promise<void>((resolve) => channel.once('exit', () => resolve()));
-  const handleExit = (error: Error): void => {
-    if (exitError !== undefined) return;
-    exitError = error;
-    for (const { onError } of pending.values()) onError(error);
-    pending.clear();
-    if (!isClosing) onLost(error);
-  };
 
   const opened = await new Promise<ProjectionClient['opened']>((resolve, reject) => {
     channel.on('message', (message) => {
@@ -120,16 +113,16 @@ export async function openProjectionClient(
         }
       }
     });
-    channel.once('error', (error) => {
-      const failure = new StorageFailed('the projection worker', error);
-      reject(failure);
-      handleExit(failure);
-    });
-    channel.once('exit', (code) => {
-      const failure = new StorageFailed('the projection worker', new Error(`the thread exited with code ${code}`));
-      reject(failure);
-      handleExit(failure);
-    });
+    function handleExit(cause: Error): void {
+      if (exitError !== undefined) return;
+      exitError = new StorageFailed('the projection worker', cause);
+      reject(exitError);
+      for (const { onError } of pending.values()) onError(exitError);
+      pending.clear();
+      if (!isClosing) onLost(exitError);
+    }
+    channel.once('error', handleExit);
+    channel.once('exit', (code) => handleExit(new Error(`the thread exited with code ${code}`)));
   });
 
   const client: ProjectionClient = {

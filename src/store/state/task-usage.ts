@@ -60,9 +60,7 @@ export function createTaskUsage(
     get,
     async load(namespace) {
       if (get(namespace) !== null) return;
-      const running = scans.get(namespace) ?? scan(namespace).finally(() => scans.delete(namespace));
-      scans.set(namespace, running);
-      await running;
+      await scans.getOrInsertComputed(namespace, () => scan(namespace).finally(() => scans.delete(namespace)));
     },
   };
 }

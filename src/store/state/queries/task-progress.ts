@@ -2,9 +2,9 @@ import type Database from 'better-sqlite3';
 import { isInScope } from '../../../tasks/access/access-scope.ts';
 import type { AccessScope } from '../../../tasks/decide/command.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
-import { encodeNamespaceAsTag } from '../rows/row-columns.ts';
 import { createRowVerifier } from '../rows/row-reader.ts';
 import { defineQuery } from './query.ts';
+import { toScopeParameters } from './task-scope.ts';
 
 export type TaskProgress = Pick<Task, 'runCount' | 'openRuns' | 'finishedAtMs'>;
 
@@ -22,13 +22,9 @@ export const readTaskProgress = defineQuery({
       )
       .raw()
       .safeIntegers();
-    return (taskIds: readonly TaskId[], { namespace, within }: AccessScope) =>
+    return (taskIds: readonly TaskId[], scope: AccessScope) =>
       select
-        .all({
-          ids: JSON.stringify(taskIds),
-          namespace: namespace === undefined ? null : encodeNamespaceAsTag(namespace),
-          within: within === undefined ? null : JSON.stringify(within),
-        })
+        .all({ ids: JSON.stringify(taskIds), ...toScopeParameters(scope) })
         .map(([taskId, status, hash]) => [taskId, verifyRow('task', taskId, status, hash)] as const);
   },
   async read({ overlay: { tasks }, request }, taskIds: readonly TaskId[], scope: AccessScope) {
