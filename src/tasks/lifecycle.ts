@@ -1,9 +1,6 @@
-import type { ExecutionLifecycleEvent } from '../../machines/execution.ts';
-import { executionMachine } from '../../machines/execution.ts';
-import type { TargetLifecycleEvent } from '../../machines/target.ts';
-import { targetMachine } from '../../machines/target.ts';
-import type { TaskLifecycleEvent } from '../../machines/task.ts';
-import { taskMachine } from '../../machines/task.ts';
+import { type ExecutionLifecycleEvent, executionMachine } from '../../machines/execution.ts';
+import { type TargetLifecycleEvent, targetMachine } from '../../machines/target.ts';
+import { type TaskLifecycleEvent, taskMachine } from '../../machines/task.ts';
 import { invariant } from '../lib/base/invariant.ts';
 import type { ExecutionState } from './execution.ts';
 import type { TaskState } from './task.ts';

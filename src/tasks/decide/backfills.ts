@@ -7,18 +7,22 @@ import { BACKFILLS_MAX } from '../limits.ts';
 import type { LogDecision, Precondition } from '../log/entry.ts';
 import { findLastReplanMs, nextBackfillRun } from '../occurrences/backfill.ts';
 import { overlaps } from '../occurrences/due-spans.ts';
-import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import type { SchedulePlanner, TimeContext } from '../occurrences/due-times.ts';
 import type { Task } from '../task.ts';
 import { type BackfillTask, createRefusal, type Refusal } from './command.ts';
 
-type BackfillResult = Result<Omit<LogDecision, 'by'>, Refusal>;
+export interface ManualRunContext extends TimeContext {
+  readonly by: string;
+}
+
+export type ManualDecisionResult = Result<Omit<LogDecision, 'by'>, Refusal>;
 
 export function decideBackfill(
   { spans, sinceMs, again, replannedAtMs: scanReplannedAtMs, runCount, scannedVersion, replaces = [] }: BackfillTask,
   task: Task,
   run: number,
-  { nowMs, planner, by }: { readonly nowMs: number; readonly planner: SchedulePlanner; readonly by: string },
-): BackfillResult {
+  { nowMs, planner, by }: ManualRunContext,
+): ManualDecisionResult {
   const { taskId, backfills = [], backfilled = [], nextAtMs } = task;
   const first = nextBackfillRun(spans, task, planner);
   const taken = [...backfills, ...(runCount === task.runCount ? [] : backfilled)];
@@ -87,7 +91,7 @@ function createBackfillRunEvent(
   };
 }
 
-export function decideStopBackfill({ taskId, state, backfills = [] }: Task): BackfillResult {
+export function decideStopBackfill({ taskId, state, backfills = [] }: Task): ManualDecisionResult {
   const runs = backfills.map(({ run }) => run);
   if (runs.length === 0) return refused(createRefusal('version_mismatch', 'the task has no backfill in progress'));
   return ok({

@@ -1,7 +1,7 @@
 /** The content and the time of the alert about a task's lost due times (`lost-times.ts`). */
 
 import { DAY_MS } from '../../lib/base/time-units.ts';
-import type { SchedulePlanner } from '../occurrences/due-times.ts';
+import type { SchedulePlanner, TimeContext } from '../occurrences/due-times.ts';
 import { sendsAllRuns } from '../runs/sends-all-runs.ts';
 import type { DueSpan, LostTimes, Task } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
@@ -81,11 +81,9 @@ export function isLossOver(task: Task, lost: LostTimes, sources: readonly LossSo
 const wouldAllHelp = ({ definition: { misfire, overlap, startWithinMs } }: TaskSummary): boolean =>
   misfire !== 'all' && startWithinMs === undefined && sendsAllRuns({ misfire: 'all', overlap });
 
-interface MessageContext {
+interface MessageContext extends TimeContext {
   readonly isOver: boolean;
   readonly hasDependents: boolean;
-  readonly nowMs: number;
-  readonly planner: SchedulePlanner;
 }
 
 export function buildLossMessage(

@@ -14,6 +14,7 @@ import {
   occurrenceAt,
   restrictToCurrentSchedule,
   type SchedulePlanner,
+  type TimeContext,
 } from '../occurrences/due-times.ts';
 import { listManuallySkippedSpans } from '../occurrences/replan.ts';
 import { wasWithdrawnUnsent } from '../runs/preclaim.ts';
@@ -223,9 +224,7 @@ export function decideDeadlineReplan(
   return decideSuccessDeadline(task, { missing: null, watch });
 }
 
-interface DeadlineCheckContext {
-  readonly nowMs: number;
-  readonly planner: SchedulePlanner;
+interface DeadlineCheckContext extends TimeContext {
   /** The newest runs, newest first. */
   readonly newest: readonly Execution[];
 }

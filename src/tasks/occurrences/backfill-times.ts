@@ -5,7 +5,7 @@ import type { OccurrenceHistory } from '../ledger/ledger-history.ts';
 import { BACKFILL_SPANS_MAX } from '../limits.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import { overlaps } from './due-spans.ts';
-import { hasReachedMaxRuns, type SchedulePlanner } from './due-times.ts';
+import { hasReachedMaxRuns, type TimeContext } from './due-times.ts';
 import { createStatusReader, type TimeStatus } from './time-status.ts';
 
 export interface BackfillRequest {
@@ -35,9 +35,7 @@ export interface BackfillScan {
   readonly crossesChangeAtMs?: number;
 }
 
-interface ScanContext {
-  readonly nowMs: number;
-  readonly planner: SchedulePlanner;
+interface ScanContext extends TimeContext {
   readonly limit: number;
   readonly history: OccurrenceHistory;
 }

@@ -216,10 +216,7 @@ export const runExpiresAtMs = ({ definition }: Task, execution: Execution): numb
  * When the task's next run expires under `give_up_after`. Of several missed due times, a later one may not have expired
  * yet.
  */
-export const nextDueExpiresAtMs = (
-  task: Task,
-  { nowMs, planner }: { readonly nowMs: number; readonly planner: SchedulePlanner },
-): number =>
+export const nextDueExpiresAtMs = (task: Task, { nowMs, planner }: TimeContext): number =>
   task.nextAtMs === null || task.definition.giveUpAfterMs === undefined
     ? Number.POSITIVE_INFINITY
     : firstUnexpiredDueMs(task, task.nextAtMs, nowMs, planner) + task.definition.giveUpAfterMs;
@@ -269,6 +266,11 @@ export interface SchedulePlanner {
   resolveCalendars(schedule: Schedule): Schedule;
   /** Lists the calendars that the schedule references but that do not exist, as after a rescue. */
   listMissingCalendars(schedule: Schedule): readonly string[];
+}
+
+export interface TimeContext {
+  readonly nowMs: number;
+  readonly planner: SchedulePlanner;
 }
 
 export function mayCalendarAddRuns(task: Task): boolean {

@@ -16,6 +16,7 @@ import {
   occurrenceAt,
   restrictToCurrentSchedule,
   type SchedulePlanner,
+  type TimeContext,
 } from './due-times.ts';
 import { listManuallySkippedSpans } from './replan.ts';
 import { differsInJitterOnly, removeRestrictions, shiftsRuns } from './same-schedule.ts';
@@ -37,12 +38,7 @@ import { differsInJitterOnly, removeRestrictions, shiftsRuns } from './same-sche
  * - A dropped run is restored if a later change puts it in the future, unless a later occurrence is consumed.
  */
 
-export interface ChangeContext {
-  readonly nowMs: number;
-  readonly planner: SchedulePlanner;
-}
-
-export interface ScheduleChange extends ChangeContext {
+export interface ScheduleChange extends TimeContext {
   readonly schedule: Schedule;
   /** When the change takes effect. It is later than `nowMs` after a small backward clock step. */
   readonly effectiveMs: number;
@@ -327,7 +323,7 @@ function dropRestOfDay(
  * Drops the occurrences that a calendar change has moved before a carried run. The task's due times continue after that
  * run, so they would never be reached.
  */
-export function dropMovedBeforeCarried(task: Task, { nowMs, planner }: ChangeContext): readonly DueTimesSkipped[] {
+export function dropMovedBeforeCarried(task: Task, { nowMs, planner }: TimeContext): readonly DueTimesSkipped[] {
   const { schedule } = task.definition;
   const { carried = [], consumed = { throughMs: 0 }, updatedAtMs, nextAtMs } = task;
   if (carried.length === 0 || nextAtMs === null) return [];
@@ -357,7 +353,7 @@ export function dropMovedBeforeCarried(task: Task, { nowMs, planner }: ChangeCon
 }
 
 /** Returns the occurrences that are due and not claimed, for example because the task is paused. */
-export const listOverdueOccurrences = (task: Task, { nowMs, planner }: ChangeContext): readonly OccurrenceSpan[] =>
+export const listOverdueOccurrences = (task: Task, { nowMs, planner }: TimeContext): readonly OccurrenceSpan[] =>
   task.nextAtMs === null || task.definition.schedule.kind === 'once'
     ? []
     : listDueOccurrences(task, task.nextAtMs, nowMs, planner);
@@ -366,7 +362,7 @@ export const listOverdueOccurrences = (task: Task, { nowMs, planner }: ChangeCon
  * Splits the overdue occurrences by their due times. Those that were already waiting before a pause are missed, so that
  * the pause does not hide an incident.
  */
-export function splitOverdue(task: TaskSummary, firstMs: number, { nowMs, planner }: ChangeContext) {
+export function splitOverdue(task: TaskSummary, firstMs: number, { nowMs, planner }: TimeContext) {
   const throughMs = task.state === 'paused' ? (lastPausedAtMs(task) ?? 0) - MISFIRE_AFTER_MS - 1 : 0;
   const laterMs = firstMs > throughMs ? firstMs : nextDueMs(restrictToCurrentSchedule(task), throughMs, planner);
   const unsent = laterMs === null ? [] : listDueOccurrences(task, laterMs, nowMs, planner);
