@@ -187,7 +187,8 @@ test('xcron doctor reports each malformed secret, and an unusable signing secret
 
 test('--print-config names the secrets that a node with data could not use', async (t) => {
   const directory = createTemporaryDirectory(t);
-  const [data, secrets] = [join(directory, 'data'), join(directory, 'secrets')];
+  const data = join(directory, 'data');
+  const secrets = join(directory, 'secrets');
   const check = (...more: string[]) =>
     runCliInProcess(['serve', '--print-config', '--data-dir', data, '--secrets-dir', secrets, ...more]);
   const refused = await check();
