@@ -68,7 +68,7 @@ export interface AdmissionView {
   readonly running: Pick<RunningJobs, 'findBlockingHandler'>;
   readonly health: Pick<TargetHealthTracker, 'lastSuccessAtMs'>;
   readonly uptime: Pick<UptimeTracker, 'graceSinceMs' | 'lastUpAtMs' | 'presentSinceMs'>;
-  readonly hasTestClock: boolean;
+  readonly hasTestClock?: boolean | undefined;
   hasReportKey(): boolean;
   slotKeyOf(due: DueRun): TargetQueueKey;
 }

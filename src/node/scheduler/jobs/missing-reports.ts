@@ -3,16 +3,8 @@ import type { LogDecision } from '../../../tasks/log/entry.ts';
 import { decideDeadlineExtension, getJobDeadlineMs } from '../../../tasks/runs/job.ts';
 import { decideLateRenewal, decideStallGrace } from '../../../tasks/runs/lease.ts';
 import type { Task } from '../../../tasks/task.ts';
-import type { OutcomeDecider } from '../../delivery/outcome-deciders.ts';
-import type { PollQueue } from '../../delivery/polling/poll-queue.ts';
 import { JOB_EXTENSION_MAX_MS } from '../limits.ts';
-import type { UptimeTracker } from '../uptime-tracker.ts';
-
-export interface MissingReportOptions {
-  readonly decideResult: OutcomeDecider;
-  readonly polls: Pick<PollQueue, 'heartbeats' | 'stalls'> | undefined;
-  readonly uptime: UptimeTracker;
-}
+import type { SchedulerParts } from '../parts.ts';
 
 export const isReportOverdue = ({ state, nextAttemptAtMs }: Execution, nowMs: number): boolean =>
   state === 'running' && nextAttemptAtMs !== null && nextAttemptAtMs <= nowMs;
@@ -25,7 +17,7 @@ export function decideMissingReport(
   task: Task,
   execution: Execution,
   nowMs: number,
-  { decideResult, polls, uptime }: MissingReportOptions,
+  { decideResult, polls, uptime }: SchedulerParts,
 ): LogDecision | undefined {
   const { word, startedAtMs, claimedAtMs = 0, isPolled, status } = execution.attempts.at(-1) ?? {};
   // A report restarts the deadline, but the progress of a worker that holds a lease does not.

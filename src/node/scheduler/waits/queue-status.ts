@@ -1,4 +1,3 @@
-import type { Clock } from '../../../lib/base/clock.ts';
 import type { RunRef } from '../../../store/state/positions.ts';
 import { LONG_REQUEST_CAUSES, type LongRequestCause } from '../../../tasks/health/long-requests.ts';
 import { DEFAULT_ATTEMPT_TIMEOUT_MS } from '../../../tasks/limits.ts';
@@ -14,7 +13,7 @@ import { mergeQueueStats, type QueueStats } from '../../rpc/target-status.ts';
 import type { OpenClaim } from '../limiters/concurrency-limiter.ts';
 import type { Slot } from '../limiters/slot-usage.ts';
 import { PRECLAIM_RATE_WINDOW_MS } from '../limits.ts';
-import type { SchedulerContext, SchedulerParts } from '../parts.ts';
+import type { SchedulerParts } from '../parts.ts';
 import type { QueueView } from '../queues/queue.ts';
 import { type QueueKey, toQueuedRef } from '../queues/queue-key.ts';
 import { earlier } from '../turn-planner.ts';
@@ -37,13 +36,9 @@ type RunLocation =
 /** What the API, the metrics and the log show of the leader's queues. */
 export class QueueStatus {
   readonly #parts: SchedulerParts;
-  readonly #clock: Clock;
-  readonly #projection: SchedulerContext['projection'];
 
-  constructor(parts: SchedulerParts, { clock, projection }: Pick<SchedulerContext, 'clock' | 'projection'>) {
+  constructor(parts: SchedulerParts) {
     this.#parts = parts;
-    this.#clock = clock;
-    this.#projection = projection;
   }
 
   /** Returns where a run waits, and why. Null if it is in flight, finished, or past the horizon. */
@@ -51,16 +46,16 @@ export class QueueStatus {
     const { queues, senders } = this.#parts;
     const queued = queues.find(taskId, run);
     if (queued === null) return null;
-    if (queued.position.dueAtMs > this.#clock.nowMs()) return { state: 'not_due', queue: queued.key };
+    if (queued.position.dueAtMs > this.#parts.clock.nowMs()) return { state: 'not_due', queue: queued.key };
     const blockedBy = senders.eligible.length > 0 ? queues.blockerOf(taskId, run) : 'no_sender';
     return { state: 'queued', queue: queued.key, blockedBy };
   }
 
   /** Returns what each run of a peer's query waits for now, or null if it is not queued. */
   waitCausesOf(runs: readonly RunRef[]): readonly (Omit<QueuedStatus, 'sinceMs'> | null)[] {
-    const { term, limiter, waits, workers } = this.#parts;
+    const { term, limiter, waits, workers, clock } = this.#parts;
     if (term.phase !== 'active' || runs.length === 0) return runs.map(() => null);
-    limiter.advance(this.#clock.nowMs(), this.#clock.monotonicMs());
+    limiter.advance(clock.nowMs(), clock.monotonicMs());
     const findAtSender = limiter.findQueuedAtSenders();
     const explain = this.#explainSlotWaits(findAtSender);
     return runs.map(toQueuedRef).map(({ taskId, run }) => {
@@ -81,10 +76,10 @@ export class QueueStatus {
 
   /** Returns a lookup of the long requests that a queue waits behind. It lists the claims at most once. */
   #explainSlotWaits(findAtSender: (taskId: TaskId, run: number) => string | null) {
-    const { limiter, rows } = this.#parts;
+    const { limiter, rows, projection } = this.#parts;
     const toDueClaim = ({ taskId, run, slot }: OpenClaim): readonly DueClaim[] => {
       if (slot === null || slot.state === 'ahead') return [];
-      const task = rows.isLoaded({ taskId, run: null }) ? this.#projection.entities.task(taskId) : undefined;
+      const task = rows.isLoaded({ taskId, run: null }) ? projection.entities.task(taskId) : undefined;
       return [{ slot, isInFlight: findAtSender(taskId, run) === null, definition: task?.definition }];
     };
     let claims: ReadonlyMap<string | null, readonly OpenClaim[]> | undefined;
@@ -102,13 +97,13 @@ export class QueueStatus {
 
   /** Returns the slots of the targets whose default concurrency is lowered. */
   loweredTargets(): ReadonlyMap<string, number> {
-    const { targets } = this.#projection.entities.meta();
+    const { targets } = this.#parts.projection.entities.meta();
     const lowered = this.#parts.adaptive.listLowered();
     return new Map(lowered.filter(([target]) => targets?.[target] === undefined));
   }
 
   backlogWindows(): readonly BacklogWindowStatus[] {
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#parts.clock.nowMs();
     return [...this.#parts.health.namespaceRoutes()]
       .filter((routeState) => routeState.isWindowInUse(nowMs))
       .map(({ route, namespace, window: { size }, windowGate }) => ({
@@ -133,7 +128,7 @@ export class QueueStatus {
 
   #countDue(matches: (queue: QueueView) => boolean): number {
     let count = 0;
-    for (const queue of this.#parts.queues.list(this.#clock.nowMs())) if (matches(queue)) count += queue.depth;
+    for (const queue of this.#parts.queues.list(this.#parts.clock.nowMs())) if (matches(queue)) count += queue.depth;
     return count;
   }
 
@@ -144,7 +139,7 @@ export class QueueStatus {
   queueStats(): readonly QueueStats[] {
     const { term, queues, limiter, senders } = this.#parts;
     if (term.phase !== 'active') return [];
-    const all = [...queues.list(this.#clock.nowMs()), ...limiter.listQueuedAtSenders()];
+    const all = [...queues.list(this.#parts.clock.nowMs()), ...limiter.listQueuedAtSenders()];
     return collectQueueStats(all, senders.eligible.length > 0);
   }
 
