@@ -99,7 +99,7 @@ export class JobHolds {
     if (known?.reason === reason) return known;
     if (known !== undefined) this.#lift(known);
     const opensAtMs = (atMs: number): number => (this.#active.has(hold) ? Number.POSITIVE_INFINITY : atMs);
-    const gate = createQueueGate(reason === 'paused' ? 'no_sender' : 'target_down', opensAtMs, () => {});
+    const gate = createQueueGate(reason === 'paused' ? 'no_sender' : 'target_down', opensAtMs);
     const hold: JobHold = { reason, sinceMs: nowMs, gate: { ...gate, hold: reason } };
     holds.set(key, hold);
     this.#active.add(hold);
