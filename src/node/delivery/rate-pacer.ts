@@ -1,8 +1,7 @@
 import type { Clock, Timer } from '../../lib/base/clock.ts';
 import { CONFIGURED_LIMITS_MAX, rateIntervalMs } from '../../tasks/cluster/named-limits.ts';
 import type { NamedLimit } from '../../tasks/cluster/operation.ts';
-import type { CallbackOutcome } from './http/callback.ts';
-import type { OutgoingRequest, Sender, WaitListener } from './http/sender.ts';
+import type { SendArguments, Sender } from './http/sender.ts';
 import { DUE_POLL_INTERVAL_MS } from './limits.ts';
 
 interface RatePacerOptions {
@@ -13,11 +12,7 @@ interface RatePacerOptions {
   readonly returnToken?: (limit: string) => void;
 }
 
-interface QueuedCallback {
-  readonly request: OutgoingRequest;
-  readonly mayStillSend: () => boolean;
-  readonly settled: (outcome: CallbackOutcome) => void;
-  readonly waited: WaitListener | undefined;
+interface QueuedCallback extends SendArguments {
   /** By the monotonic clock. */
   readonly queuedAtMs: number;
 }

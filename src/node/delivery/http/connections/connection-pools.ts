@@ -80,16 +80,6 @@ interface PooledConnection extends Connection {
   responseReader: ResponseHeadNormalizer | null;
 }
 
-type PoolLimits = Pick<
-  SenderLimits,
-  | 'idleConnectionsMax'
-  | 'keepAliveMs'
-  | 'earlyConnectionMsMax'
-  | 'keepAliveMsMax'
-  | 'connectionAgeMsMax'
-  | 'responseHeadBytesMax'
->;
-
 /**
  * A connection is closed this long before the time in the target's Keep-Alive header, so that no request is
  * sent while the target closes it.
@@ -122,7 +112,7 @@ function proxyRoutingOf({ authorization, appliesTo }: CallbackProxy, origin: str
 
 export function createConnectionPools(
   connector: GuardedConnector,
-  limits: PoolLimits,
+  limits: SenderLimits,
   clock: Pick<Clock, 'monotonicMs' | 'setTimer' | 'nextTurn'>,
   proxy: CallbackProxy | null = null,
 ): ConnectionPools {

@@ -5,13 +5,6 @@ import { type ConnectLimits, computeConnectDeadlineMs } from './connect-deadline
 import type { FailedAddresses } from './failed-addresses.ts';
 import { type GuardedConnector, toConnectorTarget } from './guarded-connector.ts';
 
-interface ConnectionProbes {
-  /** Opens a connection and closes it again. Calls `done` exactly once, and never synchronously. */
-  start(url: HttpUrl, done: (isReachable: boolean) => void): void;
-  /** Aborts the probes in flight, which report `false`. */
-  abortAll(): void;
-}
-
 const ABORTED = new ConnectFailure('connect_failed', 'the probe was aborted');
 
 /**
@@ -25,10 +18,11 @@ export function createConnectionProbes(
   clock: Pick<Clock, 'setTimer' | 'monotonicMs'>,
   limits: ConnectLimits,
   failedAddresses: FailedAddresses,
-): ConnectionProbes {
+) {
   const aborts = new Set<() => void>();
   return {
-    start(url, done) {
+    /** Opens a connection and closes it again. Calls `done` exactly once, and never synchronously. */
+    start(url: HttpUrl, done: (isReachable: boolean) => void): void {
       const abort = (): void => connecting.abort(ABORTED);
       const startedMs = clock.monotonicMs();
       const checkDeadline = (): void => {
@@ -56,7 +50,8 @@ export function createConnectionProbes(
         queueMicrotask(() => done(error === null));
       });
     },
-    abortAll() {
+    /** Aborts the probes in flight, which report `false`. */
+    abortAll(): void {
       for (const abort of [...aborts]) abort();
     },
   };

@@ -6,29 +6,6 @@ import type { HttpUrl } from '../callback-url.ts';
 import type { OriginAddress } from './failed-addresses.ts';
 import { type GuardedConnector, type PendingConnection, toConnectorTarget } from './guarded-connector.ts';
 
-/**
- * Connections that are opened before their requests are due. undici's Client cannot connect without a request, so they
- * are bare sockets, which its `connect` option receives in place of new ones.
- */
-export interface EarlyConnections {
-  open(url: HttpUrl): void;
-  /**
-   * Connects like the guarded connector, but with an early connection if the origin has one. It prefers one that is
-   * ready, and then the oldest: a server that handles one connection at a time waits on that one. If the early
-   * connection fails, a new one is opened.
-   *
-   * From this call on, only the caller's connect timeout applies. A stalled handshake looks like a slow one, and a
-   * second connection would double the handshakes of a target that is already overloaded.
-   */
-  connect(origin: string, target: buildConnector.Options, callback: buildConnector.Callback): PendingConnection;
-  /** Closes the origin's oldest early connection, if it has one. */
-  closeOne(origin: string): void;
-  closeTo(peer: OriginAddress): void;
-  closeAll(): void;
-  countOf(origin: string): number;
-  readonly size: number;
-}
-
 interface EarlyConnection {
   readonly origin: string;
   readonly connecting: PendingConnection;
@@ -45,11 +22,15 @@ const UNUSED = new ConnectFailure('connect_failed', 'the early connection was no
 const isUsable = (socket: Socket | null): socket is Socket =>
   socket?.readyState === 'open' && socket.readableLength === 0;
 
+/**
+ * Connections that are opened before their requests are due. undici's Client cannot connect without a request, so they
+ * are bare sockets, which its `connect` option receives in place of new ones.
+ */
 export function createEarlyConnections(
   connector: GuardedConnector,
   clock: Pick<Clock, 'setTimer' | 'nextTurn'>,
   lifetimeMs: number,
-): EarlyConnections {
+) {
   /** The connections that no request has taken, oldest first. */
   const unusedByOrigin = new Map<string, Set<EarlyConnection>>();
   let size = 0;
@@ -70,7 +51,7 @@ export function createEarlyConnections(
   }
 
   return {
-    open(url) {
+    open(url: HttpUrl): void {
       const connecting = connector(toConnectorTarget(url), (_error, socket) =>
         // The connector calls back synchronously if the SSRF guard rejects an address that needs no lookup.
         queueMicrotask(() => {
@@ -84,7 +65,15 @@ export function createEarlyConnections(
       unusedByOrigin.set(url.origin, (unusedByOrigin.get(url.origin) ?? new Set()).add(early));
       size += 1;
     },
-    connect(origin, target, callback) {
+    /**
+     * Connects like the guarded connector, but with an early connection if the origin has one. It prefers one that is
+     * ready, and then the oldest: a server that handles one connection at a time waits on that one. If the early
+     * connection fails, a new one is opened.
+     *
+     * From this call on, only the caller's connect timeout applies. A stalled handshake looks like a slow one, and a
+     * second connection would double the handshakes of a target that is already overloaded.
+     */
+    connect(origin: string, target: buildConnector.Options, callback: buildConnector.Callback): PendingConnection {
       const unused = [...(unusedByOrigin.get(origin) ?? [])];
       const early = unused.find(({ socket }) => isUsable(socket)) ?? unused[0];
       if (early === undefined) return connector(target, callback);
@@ -113,18 +102,19 @@ export function createEarlyConnections(
         },
       };
     },
-    closeOne(origin) {
+    /** Closes the origin's oldest early connection, if it has one. */
+    closeOne(origin: string): void {
       const [early] = unusedByOrigin.get(origin) ?? [];
       if (early !== undefined) close(early);
     },
-    closeTo({ origin, address }) {
+    closeTo({ origin, address }: OriginAddress): void {
       for (const early of unusedByOrigin.get(origin) ?? [])
         if (early.connecting.progress.peer?.address === address) close(early);
     },
-    closeAll() {
+    closeAll(): void {
       for (const unused of unusedByOrigin.values()) for (const early of unused) close(early);
     },
-    countOf: (origin) => unusedByOrigin.get(origin)?.size ?? 0,
+    countOf: (origin: string): number => unusedByOrigin.get(origin)?.size ?? 0,
     get size() {
       return size;
     },

@@ -106,10 +106,9 @@ export class TokenCache {
   }
 
   accessOf(client: OAuthClient, route: string): RouteAccess {
-    const routes = this.#routes.get(client) ?? new Map<string, RouteAccess>();
+    const routes = this.#routes.getOrInsertComputed(client, () => new Map());
     const access = routes.get(route) ?? new RouteAccess();
     setNewest(routes, route, access, ROUTES_MAX);
-    this.#routes.set(client, routes);
     return access;
   }
 

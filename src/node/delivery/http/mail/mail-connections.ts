@@ -27,19 +27,6 @@ import {
 } from './mail-settings.ts';
 import type { Mail } from './smtp-client.ts';
 
-/**
- * Connections to the SMTP relay. Each carries one mail, and reports to its attempt as undici would, so deadlines,
- * cancellation and the send lease apply as for a callback.
- */
-interface MailConnections {
-  acquire(request: CallbackRequest & MailTokenHooks): Connection;
-  release(connection: Connection): void;
-  drop(connection: Connection): void;
-  /** Tests whether the relay accepts a session. A busy relay or a proxy would accept a mere TCP connection. */
-  probe(done: (isReachable: boolean) => void): void;
-  abortProbes(): void;
-}
-
 /** The recipients that still lack a partly delivered mail, by its execution ID. Only the sending node knows them. */
 export type PendingRecipients = Map<string, readonly string[]>;
 /** Beyond this, the oldest mail is forgotten, and its retry goes to all recipients. */
@@ -58,7 +45,11 @@ const ABORTED = new ConnectFailure('connect_failed', 'the attempt has ended');
 const attributeToRelay = (error: Error): Error =>
   error instanceof ConnectFailure ? new ConnectFailure(error.code, `the relay of --smtp-url: ${error.message}`) : error;
 
-export function createMailConnections(options: MailConnectionOptions): MailConnections {
+/**
+ * Connections to the SMTP relay. Each carries one mail, and reports to its attempt as undici would, so deadlines,
+ * cancellation and the send lease apply as for a callback.
+ */
+export function createMailConnections(options: MailConnectionOptions) {
   const { settings, clock, failedAddresses, environment = process.env } = options;
   // The operator has configured the relay, so its address is trusted.
   const guard = { rules: () => ANY_ADDRESS };
@@ -170,7 +161,8 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
     acquire,
     release: close,
     drop: close,
-    probe(done) {
+    /** Tests whether the relay accepts a session. A busy relay or a proxy would accept a mere TCP connection. */
+    probe(done: (isReachable: boolean) => void): void {
       const closer = new AbortController();
       const timer = clock.setTimer(DEFAULT_ATTEMPT_TIMEOUT_MS, () => closer.abort());
       probes.add(closer);
@@ -183,7 +175,7 @@ export function createMailConnections(options: MailConnectionOptions): MailConne
           done(result);
         });
     },
-    abortProbes() {
+    abortProbes(): void {
       for (const closer of probes) closer.abort();
     },
   };

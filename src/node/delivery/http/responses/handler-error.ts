@@ -2,6 +2,7 @@ import { type ExposedSecrets, redactMessage } from '../../../../tasks/callbacks/
 import type { HandlerError } from '../../../../tasks/execution.ts';
 import { ERROR_STACK_BYTES_MAX, ERROR_TYPE_CHARS_MAX } from '../../../../tasks/limits.ts';
 import type { WorkerFailure } from '../../../../tasks/runs/outcome.ts';
+import type { ResponseHeaders } from './body-reader.ts';
 import { truncateToBytes } from './response.ts';
 
 /** Redacts and truncates the error that a worker has reported. */
@@ -14,10 +15,7 @@ export const sanitizeHandlerError = (
 });
 
 /** Reads the headers with which an in-process worker describes a failure. */
-export function parseFailureHeaders(
-  headers: Readonly<Record<string, string | string[] | undefined>>,
-  exposed: ExposedSecrets | null,
-): WorkerFailure {
+export function parseFailureHeaders(headers: ResponseHeaders, exposed: ExposedSecrets | null): WorkerFailure {
   const decode = (name: string): string => Buffer.from(String(headers[name] ?? ''), 'base64').toString();
   const error = { errorType: decode('xcron-error-type'), errorStack: decode('xcron-error-stack') };
   return {
