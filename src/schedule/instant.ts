@@ -1,6 +1,7 @@
 import { ok } from '../lib/base/result.ts';
 import type { ScheduleToken } from './cron/cron-expression.ts';
 import { quoteInput, refuseSchedule, type ScheduleParseResult } from './errors.ts';
+import { daysInMonth } from './gregorian.ts';
 import { addZoneOffset, normalizeInstant, toRfc3339 } from './instant-formats.ts';
 import type { TextReplacement } from './types.ts';
 
@@ -32,7 +33,7 @@ export function parseInstantFast(text: string): number | null {
 }
 
 /**
- * Parses a timestamp with an offset, or returns null if it is invalid. Date.parse is avoided because it turns
+ * Parses a timestamp with an offset, or returns null if it is invalid. Date.parse alone would turn
  * 30 February into 2 March.
  */
 export function parseTimestamp(text: string): number | null {
@@ -94,31 +95,17 @@ function parseIso(text: string, start: number, fixes: readonly TextReplacement[]
   }
   const [year = '', month = '', day = '', hour = '', minute = '', second = '', offset = ''] = found;
   const dayOfMonth = Number(day.slice(1));
-  const [secondText, decimals = ''] = second.slice(1).split('.');
-  // The year is set with setUTCFullYear, because Date.UTC reads the years 0 to 99 as 1900 to 1999.
-  const date = new Date(0);
-  date.setUTCFullYear(Number(year), Number(month.slice(1)) - 1, dayOfMonth);
-  if (date.getUTCDate() !== dayOfMonth) {
+  if (dayOfMonth > daysInMonth(Number(year), Number(month.slice(1)))) {
     const dayAt = start + year.length + month.length + 1;
     return refuse(dayAt, `There is no day ${dayOfMonth} in ${year}${month}`);
   }
-  date.setUTCHours(
-    Number(hour.slice(1)),
-    Number(minute.slice(1)),
-    Number(secondText),
-    Number(decimals.slice(0, 3).padEnd(3, '0')),
-  );
-  const atMs = date.getTime() - offsetMs(offset);
+  const [wholeSecond, decimals = ''] = (second || ':00').split('.');
+  const time = `${hour}${minute}${wholeSecond}.${decimals.slice(0, 3).padEnd(3, '0')}${offset}`;
+  const atMs = Date.parse(`${year}${month}${day}${time.toUpperCase()}`);
   const utcYear = new Date(atMs).getUTCFullYear();
   // RFC 3339 allows only four digits for the year, and instants are always shown in UTC.
   if (utcYear >= 0 && utcYear <= 9_999) return ok(atMs);
   return refuse(start, `${quoteInput(text)} is in the year ${utcYear} in UTC, but years range from 0000 to 9999`);
-}
-
-function offsetMs(offset: string): number {
-  if (offset.length === 1) return 0;
-  const minutes = Number(offset.slice(1, 3)) * 60 + Number(offset.slice(4, 6));
-  return (offset.startsWith('-') ? -1 : 1) * minutes * 60_000;
 }
 
 const refuse = (position: number, problem: string, ...fixes: readonly TextReplacement[]): ScheduleParseResult<never> =>

@@ -30,9 +30,7 @@ export function createJoinedCounter(expressions: readonly ZonedCron[]): FireCoun
     const lastSec = toSecondOfDay(lastMs);
     const firing = expressions.filter(({ line }) => firesOnDay(line, day));
     const key = `${firing.map((one) => expressions.indexOf(one))} ${firstSec} ${lastSec}`;
-    const counted = counts.get(key) ?? countTimes(firing, firstSec, lastSec);
-    counts.set(key, counted);
-    return counted;
+    return counts.getOrInsertComputed(key, () => countTimes(firing, firstSec, lastSec));
   };
 }
 

@@ -7,7 +7,7 @@ export function normalizeScheduleText(format: string): string {
   const ascii = /^[\t\n\r -~]*$/.test(format)
     ? format
     : format.replace(NON_ASCII, toAscii).replace(INVISIBLE, toSpaces);
-  return stripQuotes(ascii.replace(ESCAPED_STAR, toSpace).replace(COMMENT_LINE, toSpaces));
+  return stripQuotes(ascii.replace(ESCAPED_STAR, ' ').replace(COMMENT_LINE, toSpaces));
 }
 
 const NON_ASCII = /[^\t\n\r -~]/g;
@@ -42,7 +42,6 @@ function toAscii(character: string): string {
 }
 
 const toSpaces = (text: string): string => ' '.repeat(text.length);
-const toSpace = (): string => ' ';
 
 /**
  * Removes the quotation marks around an expression such as `"0 9 * * *"`, which was pasted from source code or a YAML

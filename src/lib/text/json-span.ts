@@ -20,14 +20,9 @@ const SPACE = 0x20;
 
 /** Returns the span of the value at a path of object keys, or null if the path does not exist. */
 export function findJsonSpan(text: string, path: readonly string[]): JsonSpan | null {
-  let at = skipWhitespace(text, 0);
-  let span: JsonSpan = { start: at, end: at };
-  for (const key of path) {
-    const found = memberSpan(text, at, key);
-    if (found === null) return null;
-    span = found;
-    at = found.start;
-  }
+  const start = skipWhitespace(text, 0);
+  let span: JsonSpan | null = { start, end: start };
+  for (const key of path) span &&= memberSpan(text, span.start, key);
   return span;
 }
 

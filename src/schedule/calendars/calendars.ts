@@ -34,8 +34,7 @@ type MergedDays = Pick<InlinedDaysOff, 'days' | 'extraWorkdays'>;
 const mergedDaysCache = new WeakMap<Calendars, ReturnType<typeof createLruMap<string, MergedDays>>>();
 
 function mergeCalendars({ days, calendars: names = [] }: DaysOff, calendars: Calendars): MergedDays {
-  const cache = mergedDaysCache.get(calendars) ?? createLruMap<string, MergedDays>(CACHED_MERGED_CALENDARS_MAX);
-  mergedDaysCache.set(calendars, cache);
+  const cache = mergedDaysCache.getOrInsertComputed(calendars, () => createLruMap(CACHED_MERGED_CALENDARS_MAX));
   const key = `${names.join()} ${JSON.stringify(days)}`;
   const cached = cache.get(key);
   if (cached !== undefined) return cached;

@@ -1,7 +1,7 @@
 import { SCHEDULE_CHARS_MAX } from '../limits.ts';
 import { getZonedCron } from '../next-fire.ts';
 import { formatLocalTime } from '../preview.ts';
-import type { DstPolicy, Schedule } from '../types.ts';
+import type { CronSchedule, DstPolicy, Schedule } from '../types.ts';
 import { findZone, type Zone } from '../zones/time-zone.ts';
 import { findNextLocalMatchSec } from './cron-fires.ts';
 
@@ -76,15 +76,12 @@ export function createDstComparer(system: SchedulerDialect, nowMs: number): (sch
   return (schedule) => {
     const zone = schedule.kind === 'cron' ? findZone(schedule.timezone) : null;
     if (schedule.kind !== 'cron' || zone === null) return null;
-    const ofZone = changes.get(zone.name) ?? offsetChangesOf(zone, nowSec);
-    changes.set(zone.name, ofZone);
-    const key = `${schedule.fields} ${zone.name} ${schedule.dst}`;
-    const cached = descriptions.get(key);
-    if (cached !== undefined) return cached;
-    let description: string | null = null;
-    for (const change of ofZone) description ??= describeDifferenceAt(change, schedule, zone, system);
-    descriptions.set(key, description);
-    return description;
+    const ofZone = changes.getOrInsertComputed(zone.name, () => offsetChangesOf(zone, nowSec));
+    return descriptions.getOrInsertComputed(`${schedule.fields} ${zone.name} ${schedule.dst}`, () => {
+      let description: string | null = null;
+      for (const change of ofZone) description ??= describeDifferenceAt(change, schedule, zone, system);
+      return description;
+    });
   };
 }
 
@@ -98,11 +95,11 @@ function offsetChangesOf(zone: Zone, fromSec: number): readonly OffsetChange[] {
 
 function describeDifferenceAt(
   change: OffsetChange,
-  schedule: Schedule,
+  schedule: CronSchedule,
   zone: Zone,
   system: SchedulerDialect,
 ): string | null {
-  const compiled = schedule.kind === 'cron' ? getZonedCron(schedule) : null;
+  const compiled = getZonedCron(schedule);
   if (compiled === null) return null;
   const { atSec, beforeSec, afterSec } = change;
   const shiftSec = Math.abs(afterSec - beforeSec);
@@ -121,10 +118,10 @@ function describeDifferenceAt(
   const named = listByMinute(fromSec + beforeSec, untilSec + afterSec, (sec) =>
     findNextLocalMatchSec(compiled.line, sec),
   );
-  const otherFires = [...new Set(named.flatMap((localSec) => instantsOf(localSec, change, zone, system)))];
-  const onlyOther = difference(otherFires, xcronFires);
-  const onlyXcron = difference(xcronFires, otherFires);
-  if (onlyOther.length + onlyXcron.length === 0) return null;
+  const otherFires = named.flatMap((localSec) => instantsOf(localSec, change, zone, system));
+  const onlyOther = new Set(otherFires).difference(new Set(xcronFires));
+  const onlyXcron = new Set(xcronFires).difference(new Set(otherFires));
+  if (onlyOther.size + onlyXcron.size === 0) return null;
   const clock = (sec: number, offsetSec = zone.offsetSecAt(sec)) =>
     formatLocalTime(sec * 1_000, offsetSec).slice(11, 16);
   const day = formatLocalTime(atSec * 1_000, afterSec).slice(0, 10);
@@ -141,11 +138,6 @@ function describeDifferenceAt(
   const jump = `${clock(atSec, beforeSec)} to ${clock(atSec, afterSec)}`;
   return `on ${day}, when the clock jumps from ${jump}, it ${ran === null ? 'did not run' : `ran at ${ran}`} in the source scheduler, and ${runs === null ? 'does not run' : `runs at ${runs}`} in xcron`;
 }
-
-const difference = (some: readonly number[], others: readonly number[]): readonly number[] => {
-  const excluded = new Set(others);
-  return some.filter((one) => !excluded.has(one));
-};
 
 /** Returns the instants at which the other scheduler fires for a local time near a clock change. */
 function instantsOf(

@@ -54,8 +54,8 @@ function offsetsOf(view: DataView): UtcOffsetLookup | null {
 interface Header {
   readonly version: number;
   readonly times: number;
-  /** The item count and item size in bytes of each remaining list. */
-  readonly others: readonly (readonly [count: number, bytes: number])[];
+  /** The size of the lists that contain no times. */
+  readonly otherBytes: number;
   readonly leapSeconds: number;
 }
 
@@ -65,23 +65,11 @@ function headerAt(view: DataView, at: number): Header | null {
     view.getUint32(at + 20 + index * 4),
   );
   const version = Number(String.fromCharCode(view.getUint8(at + 4)));
-  return {
-    version,
-    times,
-    leapSeconds,
-    others: [
-      [types, 6],
-      [letters, 1],
-      [standard, 1],
-      [utc, 1],
-    ],
-  };
+  return { version, times, leapSeconds, otherBytes: types * 6 + letters + standard + utc };
 }
 
-const lengthOf = ({ times, leapSeconds, others }: Header, timeBytes: number): number =>
-  times * (timeBytes + 1) +
-  leapSeconds * (timeBytes + 4) +
-  others.reduce((sum, [count, bytes]) => sum + count * bytes, 0);
+const lengthOf = ({ times, leapSeconds, otherBytes }: Header, timeBytes: number): number =>
+  times * (timeBytes + 1) + leapSeconds * (timeBytes + 4) + otherBytes;
 
 /** The last line of the file. */
 function readFooter(view: DataView, at: number): string {

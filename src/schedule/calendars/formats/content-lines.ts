@@ -44,10 +44,7 @@ export function splitEvents(text: string): CalendarResult<readonly EventComponen
     if (name === undefined) last.text += row;
     else if (component === undefined) {
       last = property;
-      const properties = inside?.name === 'VEVENT' ? events.at(-1)?.properties : undefined;
-      const same = properties?.get(name);
-      if (same === undefined) properties?.set(name, [last]);
-      else same.push(last);
+      if (inside?.name === 'VEVENT') events.at(-1)?.properties.getOrInsert(name, []).push(last);
     } else {
       const isBegin = name === 'BEGIN';
       const isBroken = isBegin ? component === 'VEVENT' && inside?.name === 'VEVENT' : component !== inside?.name;

@@ -46,8 +46,7 @@ export function parseICalendar(text: string, window: DaySpan, today: number): Ca
   const replaced = new Map<string, Set<number>>();
   for (const event of events.value) {
     const days = parseDayProperty(event, 'RECURRENCE-ID');
-    for (const day of days.ok ? days.value : [])
-      replaced.set(uidOf(event), (replaced.get(uidOf(event)) ?? new Set()).add(day));
+    for (const day of days.ok ? days.value : []) replaced.getOrInsert(uidOf(event), new Set()).add(day);
   }
   const expansion: Expansion = { window, budget: { days: SCANNED_DAYS_MAX }, replaced };
   const entries: CalendarEntry[] = [];

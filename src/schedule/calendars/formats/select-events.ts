@@ -53,8 +53,7 @@ export function selectEvents(
     if (problem !== undefined && marker?.kind !== 'omitted') problems.push(problem);
     const name = entry.name.slice(0, CALENDAR_EVENT_TEXT_CHARS_MAX).toWellFormed();
     const key = JSON.stringify([name, marker]);
-    const group = groups.get(key) ?? { name, ...(marker ?? { kind: 'day_off' as const }), days: [] };
-    groups.set(key, group);
+    const group = groups.getOrInsert(key, { name, ...(marker ?? { kind: 'day_off' as const }), days: [] });
     for (const span of entry.days) group.days.push(span);
   }
   if (problems.length > 0) return refuseAll(problems, 'events');
