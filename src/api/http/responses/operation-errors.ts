@@ -1,7 +1,3 @@
-import type { UnavailableReason } from '../../../node/rpc/outcomes.ts';
-import type { RefusalCode } from '../../../tasks/decide/command.ts';
-import type { AdminErrorCode } from '../../admin/operation.ts';
-
 export interface ErrorCatalogueEntry {
   /** `code` in the envelope of the original API. */
   readonly number: number;
@@ -14,14 +10,8 @@ export interface ErrorCatalogueEntry {
   readonly wholeServer?: true;
 }
 
-/** The error codes specific to admin operations. */
-type OperationErrorCode = Exclude<
-  AdminErrorCode,
-  RefusalCode | UnavailableReason | 'outcome_unknown' | 'validation_failed' | 'callback_url_refused'
->;
-
 /** The error catalogue entries for admin operations. */
-export const ADMIN_OPERATION_ERRORS: Readonly<Record<OperationErrorCode, ErrorCatalogueEntry>> = {
+export const ADMIN_OPERATION_ERRORS = {
   member_not_found: {
     number: 1040,
     status: 404,
@@ -101,4 +91,4 @@ export const ADMIN_OPERATION_ERRORS: Readonly<Record<OperationErrorCode, ErrorCa
     meaning: 'The state could not be copied; the detail says why.',
     remedy: 'Free some disk space, and try again.',
   },
-};
+} satisfies Record<string, ErrorCatalogueEntry>;

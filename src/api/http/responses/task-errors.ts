@@ -1,29 +1,7 @@
-import type { RefusalCode } from '../../../tasks/decide/command.ts';
 import type { ErrorCatalogueEntry } from './operation-errors.ts';
 
-type TaskErrorCode =
-  | Extract<
-      RefusalCode,
-      | `task_${string}`
-      | 'version_mismatch'
-      | 'key_taken'
-      | 'tags_refused'
-      | 'namespace_refused'
-      | 'schedule_exhausted'
-      | `run_${string}`
-      | `chain_${string}`
-      | 'limit_unknown'
-      | 'quota_exceeded'
-    >
-  | 'task_not_restorable'
-  | 'execution_not_found'
-  | 'notification_url_missing'
-  | 'report_token_refused'
-  | 'report_late'
-  | 'update_contended';
-
 /** The error catalogue entries for conflicts with the state of a task. */
-export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> = {
+export const TASK_ERRORS = {
   task_not_found: {
     number: 1006,
     status: 404,
@@ -197,4 +175,4 @@ export const TASK_ERRORS: Readonly<Record<TaskErrorCode, ErrorCatalogueEntry>> =
     meaning: 'The last due time passed while the task was paused.',
     remedy: 'Give the task a new schedule, or delete it.',
   },
-};
+} satisfies Record<string, ErrorCatalogueEntry>;
