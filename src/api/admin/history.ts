@@ -12,7 +12,7 @@ import { downtimeOf } from '../../tasks/cluster/downtime.ts';
 import { describeAbsences, describeLength, toDowntimeJson } from '../../tasks/cluster/downtime-format.ts';
 import type { OperationRecord } from '../../tasks/cluster/operation.ts';
 import { adminSuccess, defineOperation } from './operation.ts';
-import { closedObject, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
+import { closedObject, enumSchema, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
 
 /** Maps membership changes to their kinds in the API. */
 const KIND_OF_CHANGE = {
@@ -32,7 +32,7 @@ const itemSchema = closedObject({
   at: timestampSchema('When the event last occurred.'),
   times: Type.Integer({ minimum: 1, description: 'How many times in a row the event occurred.' }),
   first_at: timestampSchema('When the first of these consecutive events occurred.'),
-  kind: Type.Unsafe<(typeof KINDS)[number]>({ type: 'string', enum: [...KINDS] }),
+  kind: enumSchema(KINDS),
   what: Type.String({ description: 'A human-readable description of the event.' }),
   why: nullable('string', 'A human-readable cause of the event; for an operation, its outcome.'),
   node_id: nullable('string', 'The node that the event concerns, if any.'),

@@ -18,7 +18,7 @@ import {
   type LogLevel,
   type ResultOf,
 } from './operation.ts';
-import { closedObject } from './schema-builders.ts';
+import { closedObject, enumSchema } from './schema-builders.ts';
 
 /**
  * Admin operations that apply to a single node. They are recorded in the audit log if there is a leader. They also run
@@ -148,7 +148,7 @@ export const nodeOperations = [
   defineNodeOperation({
     name: 'log-level',
     summary: 'Change the log level of this node until it is restarted',
-    input: { level: Type.Unsafe<LogLevel>({ type: 'string', enum: [...LOG_LEVELS] }) },
+    input: { level: enumSchema(LOG_LEVELS) },
     output: {
       level: Type.String({ description: 'The new log level.' }),
       before: Type.String({ description: 'The previous log level.' }),

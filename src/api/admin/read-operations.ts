@@ -3,7 +3,7 @@ import { toSnakeCase } from '../../lib/text/snake-case.ts';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { ClusterStatus } from '../../node/cluster/status.ts';
 import { TRACE_PAGE_RECORDS_MAX, TRACE_WATCH_MS_MAX } from '../../node/observability/limits.ts';
-import { type Member, SENDER_NODE } from '../../raft/types.ts';
+import { SENDER_NODE } from '../../raft/types.ts';
 import { splitReceiverName } from '../../tasks/callbacks/receiver.ts';
 import { toLimitJson } from '../../tasks/cluster/named-limits.ts';
 import { type OperationRecord, redactForAudit } from '../../tasks/cluster/operation.ts';
@@ -20,7 +20,17 @@ import {
 } from '../../trace/format.ts';
 import { historyOperation } from './history.ts';
 import { adminSuccess, defineOperation, type HostProcessControls, type ResultOf } from './operation.ts';
-import { closedObject, countSchema, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
+import {
+  closedObject,
+  countSchema,
+  enumSchema,
+  nullable,
+  nullableEnum,
+  optionalCount,
+  optionalString,
+  optionalStrings,
+  timestampSchema,
+} from './schema-builders.ts';
 
 /** Admin operations that read the cluster state as the receiving node sees it. They also work without a leader. */
 
@@ -29,7 +39,7 @@ const emptyInput = closedObject({});
 export const memberSchema = closedObject({
   node_id: Type.String({ description: 'The id of the member.' }),
   instance: Type.String({ description: 'The id of its data directory.' }),
-  kind: Type.Unsafe<Member['kind']>({ type: 'string', enum: ['voter', 'learner', SENDER_NODE] }),
+  kind: enumSchema(['voter', 'learner', SENDER_NODE]),
   role: nullable('string', 'Its Raft role, such as `leader`. Null if this node does not know it.'),
   drained: Type.Boolean({ description: 'Whether it is drained: it gets no new callbacks.' }),
   http_url: nullable('string', 'The address at which other nodes reach it. Null if it reports none.'),
@@ -57,27 +67,18 @@ export const clusterStatusSchema = closedObject({
   state: Type.String({ description: 'Its state, such as `recovering` or `serving`.' }),
   ready: Type.Boolean({ description: 'Whether the node accepts requests.' }),
   reason: nullable('string', 'Why the node does not accept requests.'),
-  warnings: Type.Optional(
-    Type.Array(Type.String(), {
-      description: 'Problems that an operator should know about, although the node works.',
-    }),
-  ),
+  warnings: optionalStrings('Problems that an operator should know about, although the node works.'),
   problems: clusterProblemsSchema,
   role: Type.String({ description: 'Its Raft role, such as `leader`.' }),
   term: countSchema('The current Raft term. Each election begins a new one.'),
   leader_id: nullable('string', 'The id of the leader. Null while there is no leader.'),
   commit_index: countSchema('The newest entry that is committed.'),
   applied_index: countSchema('The newest entry that this node has applied.'),
-  feature_level: Type.Optional(
-    countSchema('The entry version that the cluster writes. Absent until the node has joined.'),
+  feature_level: optionalCount('The entry version that the cluster writes. Absent until the node has joined.'),
+  feature_level_held_back_by: optionalStrings(
+    'The members that keep the level from rising: they support a lower one, or have not reported theirs.',
   ),
-  feature_level_held_back_by: Type.Optional(
-    Type.Array(Type.String(), {
-      description:
-        'The members that keep the level from rising: they support a lower one, or have not reported theirs.',
-    }),
-  ),
-  scheduling: Type.Unsafe<'running' | 'paused'>({ type: 'string', enum: ['running', 'paused'] }),
+  scheduling: enumSchema(['running', 'paused']),
   paused_jobs: Type.Optional(
     Type.Array(
       closedObject({
@@ -110,25 +111,17 @@ export const clusterStatusSchema = closedObject({
       age: nullable('string', 'How long a finished run is retained. Null if there is no limit.'),
       dead_letters: Type.String({ description: 'How long a dead letter is retained.' }),
       finished_tasks: Type.String({ description: 'How long a completed or cancelled task is retained.' }),
-      finished_jobs: Type.Optional(
-        Type.String({
-          description: 'How long a succeeded or cancelled job is retained. Absent if `finished_tasks` applies.',
-        }),
+      finished_jobs: optionalString(
+        'How long a succeeded or cancelled job is retained. Absent if `finished_tasks` applies.',
       ),
-      finished_http_tasks: Type.Optional(
-        Type.String({ description: 'The same for a one-time HTTP task without a key.' }),
+      finished_http_tasks: optionalString('The same for a one-time HTTP task without a key.'),
+      size: optionalString('The size limit as it was set: a size, `auto` or `off`.'),
+      size_bytes: optionalCount('The size limit of the state. Absent if there is none.'),
+      disk_limit_bytes: optionalCount(
+        'The size of the state for which the disks have room, and to which `auto` deletes. Absent unless it is below `size_bytes`.',
       ),
-      size: Type.Optional(Type.String({ description: 'The size limit as it was set: a size, `auto` or `off`.' })),
-      size_bytes: Type.Optional(countSchema('The size limit of the state. Absent if there is none.')),
-      disk_limit_bytes: Type.Optional(
-        countSchema(
-          'The size of the state for which the disks have room, and to which `auto` deletes. Absent unless it is below `size_bytes`.',
-        ),
-      ),
-      kept_ms: Type.Optional(
-        countSchema(
-          'How much finished one-time work is kept. Absent unless the size limit or the disk shortens the history.',
-        ),
+      kept_ms: optionalCount(
+        'How much finished one-time work is kept. Absent unless the size limit or the disk shortens the history.',
       ),
     },
     { description: 'The retention settings in effect.' },
@@ -281,9 +274,7 @@ const readTraceOperation = defineOperation({
   scope: 'node',
   summary: 'Read the consensus trace that this node has recorded',
   input: closedObject({
-    after: Type.Optional(
-      countSchema('Return only the records after this number. By default, all retained records are returned.'),
-    ),
+    after: optionalCount('Return only the records after this number. By default, all retained records are returned.'),
     limit: Type.Optional(
       Type.Integer({
         minimum: 1,

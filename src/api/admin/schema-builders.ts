@@ -29,6 +29,21 @@ export const countSchema = (description: string): TInteger => Type.Integer({ min
 /** All instants are RFC 3339, in UTC, with milliseconds. */
 export const timestampSchema = (description: string): TString => Type.String({ format: 'date-time', description });
 
+export const enumSchema = <Value extends string>(values: readonly Value[], description?: string): TUnsafe<Value> =>
+  Type.Unsafe({ type: 'string', enum: [...values], ...(description === undefined ? {} : { description }) });
+
+export const optionalEnum = <Value extends string>(values: readonly Value[], description?: string) =>
+  Type.Optional(enumSchema(values, description));
+
+/** A query has only strings. */
+export const booleanParameter = (description: string) => optionalEnum(['true', 'false'], description);
+
+export const optionalBoolean = (description: string) => Type.Optional(Type.Boolean({ description }));
+export const optionalCount = (description: string) => Type.Optional(countSchema(description));
+export const optionalString = (description: string) => Type.Optional(Type.String({ description }));
+export const optionalStrings = (description: string) => Type.Optional(Type.Array(Type.String(), { description }));
+
+/** Unlike `optionalString`, it rejects an empty or a long string. */
 export const optionalText = (maxLength: number, description: string, pattern?: string): TOptional<TString> =>
   Type.Optional(Type.String({ minLength: 1, maxLength, description, ...(pattern === undefined ? {} : { pattern }) }));
 

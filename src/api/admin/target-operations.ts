@@ -9,35 +9,33 @@ import type {
 } from '../../node/rpc/target-status.ts';
 import { WINDOWS_LISTED_MAX } from '../../node/service/target-queries.ts';
 import { maskHealthCheck } from '../../tasks/notifications/masked-definition.ts';
-import {
-  JOB_HOLD_REASONS,
-  type JobHoldReason,
-  QUEUE_KINDS,
-  type QueueKind,
-  WAIT_REASONS,
-} from '../../tasks/runs/queue-kinds.ts';
+import { JOB_HOLD_REASONS, QUEUE_KINDS, WAIT_REASONS } from '../../tasks/runs/queue-kinds.ts';
 import { adminSuccess, adminUnavailable, defineOperation, type ResultOf } from './operation.ts';
-import { closedObject, countSchema, nullable, nullableEnum, timestampSchema } from './schema-builders.ts';
+import {
+  closedObject,
+  countSchema,
+  enumSchema,
+  nullable,
+  nullableEnum,
+  optionalCount,
+  optionalEnum,
+  optionalString,
+  timestampSchema,
+} from './schema-builders.ts';
 
 /** Admin operations that list targets with their backlogs, and retry a target that is down. */
 
 /** The fields that only the queues of jobs have. */
 export const jobQueueFields = {
-  job: Type.Optional(Type.String({ description: 'The job type of its runs.' })),
-  hold: Type.Optional(
-    Type.Unsafe<JobHoldReason>({
-      type: 'string',
-      enum: [...JOB_HOLD_REASONS],
-      description:
-        'Why its jobs are on hold. `paused`: their type or worker name is paused. `undeclared`: no connected worker declares their type.',
-    }),
+  job: optionalString('The job type of its runs.'),
+  hold: optionalEnum(
+    JOB_HOLD_REASONS,
+    'Why its jobs are on hold. `paused`: their type or worker name is paused. `undeclared`: no connected worker declares their type.',
   ),
 };
 
-export const loweredConcurrencyField = Type.Optional(
-  countSchema(
-    'The slots to which xcron has lowered the default concurrency, because requests timed out in the queue of the target. Absent if it is not lowered. A concurrency that you set overrides it.',
-  ),
+export const loweredConcurrencyField = optionalCount(
+  'The slots to which xcron has lowered the default concurrency, because requests timed out in the queue of the target. Absent if it is not lowered. A concurrency that you set overrides it.',
 );
 
 export const backlogWindowsField = Type.Optional(
@@ -55,12 +53,10 @@ export const backlogWindowsField = Type.Optional(
 const queueSchema = closedObject({
   namespace: nullable('string', 'The namespace of its tasks. Null if they have none.'),
   limit: nullable('string', 'The limit that its tasks share. Null if they have none.'),
-  kind: Type.Unsafe<QueueKind>({
-    type: 'string',
-    enum: [...QUEUE_KINDS],
-    description:
-      '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down, and jobs that are on hold.',
-  }),
+  kind: enumSchema(
+    QUEUE_KINDS,
+    '`first_attempt` and `retry` hold attempts. `unchecked` holds runs whose deadline, overlap and misfire policies are not evaluated yet. `circuit_breaker` holds runs for a target that is or was down, and jobs that are on hold.',
+  ),
   slow_path: Type.Boolean({ description: 'Whether it holds runs for paths whose last request was slow.' }),
   depth: Type.Integer({ minimum: 1, description: 'The number of due runs in it.' }),
   oldest_scheduled_at: timestampSchema('When its oldest run was due.'),
@@ -76,12 +72,10 @@ const targetSchema = closedObject({
   target: Type.String({
     description: 'An origin, or an origin and path, such as `https://api.example/billing/*`. `*` stands for an id.',
   }),
-  state: Type.Unsafe<TargetStatus['state']>({
-    type: 'string',
-    enum: ['up', 'down', 'returning'],
-    description:
-      '`down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has recovered, and gets the runs that have waited.',
-  }),
+  state: enumSchema(
+    ['up', 'down', 'returning'],
+    '`down`: it is unreachable, fails its health check, or gets only gateway errors and timeouts. `returning`: it has recovered, and gets the runs that have waited.',
+  ),
   since: nullable('string', 'When the outage began. Null if it is up.'),
   reason: nullable('string', 'Its last status or error, such as `502` or `connect_refused`.'),
   waiting: countSchema(
@@ -114,10 +108,8 @@ const targetSchema = closedObject({
       },
     ),
   ),
-  queued: Type.Optional(
-    countSchema(
-      'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry.',
-    ),
+  queued: optionalCount(
+    'The number of due runs in all of its queues, including `waiting`. This field and `queues` are absent in the response to a retry.',
   ),
   queues: Type.Optional(queuesSchema),
 });

@@ -22,7 +22,7 @@ import {
   defineOperation,
   type ResultOf,
 } from './operation.ts';
-import { closedObject } from './schema-builders.ts';
+import { closedObject, optionalString } from './schema-builders.ts';
 
 /**
  * Admin operations that change the cluster. Any node accepts them, the leader validates and executes them, and the log
@@ -31,10 +31,8 @@ import { closedObject } from './schema-builders.ts';
 
 const changedSchema = closedObject({
   changed: Type.Boolean({ description: 'False if nothing had to be changed.' }),
-  warning: Type.Optional(
-    Type.String({
-      description: 'The change was made, but there is a problem, for example that an added member does not respond.',
-    }),
+  warning: optionalString(
+    'The change was made, but there is a problem, for example that an added member does not respond.',
   ),
 });
 

@@ -2,7 +2,7 @@ import { type Static, Type } from 'typebox';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import type { InitialState } from '../../../tasks/decide/initial-state.ts';
 import { MAX_RUNS_UPPER_BOUND } from '../../../tasks/limits.ts';
-import { closedObject } from '../../admin/schema-builders.ts';
+import { closedObject, optionalBoolean } from '../../admin/schema-builders.ts';
 import { type ApiError, fieldError } from '../responses/api-error.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from './task-draft.ts';
 import { instantSchema } from './task-schema.ts';
@@ -11,7 +11,7 @@ import { instantSchema } from './task-schema.ts';
 
 export const initialStateSchema = closedObject(
   {
-    paused: Type.Optional(Type.Boolean({ description: 'Whether the task is created paused.' })),
+    paused: optionalBoolean('Whether the task is created paused.'),
     anchor: Type.Optional(instantSchema('The time from which an interval without `starts_at` counts.')),
     seed: Type.Optional(
       Type.String({

@@ -1,14 +1,13 @@
 import { hash } from 'node:crypto';
-import { type TSchema, Type } from 'typebox';
+import { type TSchema } from 'typebox';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import type { Consistency } from '../../../node/service/reads/dispatcher.ts';
 import { parseTraceContext, type TraceContext } from '../../../tasks/callbacks/trace-context.ts';
 import type { CreateTask } from '../../../tasks/decide/command.ts';
-import { closedObject } from '../../admin/schema-builders.ts';
+import { closedObject, optionalEnum } from '../../admin/schema-builders.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../limits.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import type { ApiRequest, HeaderParameter } from '../route.ts';
-import { enumSchema } from './task-schema.ts';
 
 /** Headers and query parameters that several routes share. */
 
@@ -82,11 +81,9 @@ export const NON_EMPTY_FILTER = {
  * the node lags behind.
  */
 export const CONSISTENCY_PARAMETER: Readonly<Record<'consistency', TSchema>> = {
-  consistency: Type.Optional(
-    enumSchema<Consistency>(
-      ['linearizable', 'stale'],
-      '`linearizable` (the default), or `stale`: read the local state of this node, which may be out of date.',
-    ),
+  consistency: optionalEnum<Consistency>(
+    ['linearizable', 'stale'],
+    '`linearizable` (the default), or `stale`: read the local state of this node, which may be out of date.',
   ),
 };
 

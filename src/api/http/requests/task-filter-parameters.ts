@@ -5,7 +5,7 @@ import { JOB_GROUP_CHARS_MAX } from '../../../tasks/limits.ts';
 import type { TaskState } from '../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../tasks/task-key-format.ts';
 import { PAYLOAD_SEARCH_NOTE } from '../../../tasks/task-summary.ts';
-import { optionalText } from '../../admin/schema-builders.ts';
+import { booleanParameter, optionalText } from '../../admin/schema-builders.ts';
 import {
   RESOURCE_NAME_CHARS_MAX,
   SEARCH_CHARS_MAX,
@@ -15,7 +15,7 @@ import {
 } from '../limits.ts';
 import { type ApiError, fieldError } from '../responses/api-error.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from './task-draft.ts';
-import { enumSchema, instantSchema } from './task-schema.ts';
+import { instantSchema } from './task-schema.ts';
 
 /** The filter that the task list and the bulk actions share. */
 
@@ -54,10 +54,8 @@ export const RECURRING_DESCRIPTION =
   '`true` selects schedules, and `false` one-time tasks. For one-time HTTP tasks, also set `one_time_jobs` to `false`.';
 
 export const TASK_KIND_PARAMETERS = {
-  one_time_jobs: Type.Optional(
-    enumSchema(['true', 'false'], '`false` omits one-time jobs, which leaves schedules and HTTP tasks.'),
-  ),
-  recurring: Type.Optional(enumSchema(['true', 'false'], RECURRING_DESCRIPTION)),
+  one_time_jobs: booleanParameter('`false` omits one-time jobs, which leaves schedules and HTTP tasks.'),
+  recurring: booleanParameter(RECURRING_DESCRIPTION),
 };
 
 export const QUEUED_DESCRIPTION =

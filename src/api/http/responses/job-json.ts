@@ -8,13 +8,14 @@ import { listInterruptions } from '../../../tasks/runs/interruptions.ts';
 import {
   closedObject,
   countSchema,
+  enumSchema,
   type JsonOf,
   nullable,
   nullableObject,
+  optionalCount,
   timestampOrNull,
   timestampSchema,
 } from '../../admin/schema-builders.ts';
-import { enumSchema } from '../requests/task-schema.ts';
 import { type BodyOf, serializeAs } from './checked-json.ts';
 import { type JobIdentity, toJobIdentity } from './job-summary.ts';
 import type { JsonText } from './raw-json.ts';
@@ -44,10 +45,8 @@ export const jobViewSchema = closedObject({
   progress: nullable('number', 'In percent; 100 after a success.'),
   message: nullable('string', 'The message that came with the progress.'),
   attempt: countSchema('The attempts that were used. Snoozes and interruptions do not count.'),
-  interruptions: Type.Optional(
-    countSchema(
-      `How often in a row a stopping worker has interrupted the handler, among the ${RETAINED_ATTEMPTS_MAX} attempts that are retained. Absent if it is 0.`,
-    ),
+  interruptions: optionalCount(
+    `How often in a row a stopping worker has interrupted the handler, among the ${RETAINED_ATTEMPTS_MAX} attempts that are retained. Absent if it is 0.`,
   ),
   result: executionSchema.properties.result,
   result_error: executionSchema.properties.result_error,

@@ -11,22 +11,19 @@ import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-t
 import type { NotificationRecipient } from '../../../../tasks/notifications/notification-task.ts';
 import { referToSetting } from '../../../../tasks/notifications/url-setting.ts';
 import type { Task } from '../../../../tasks/task.ts';
-import { closedObject } from '../../../admin/schema-builders.ts';
+import { closedObject, optionalEnum, optionalString } from '../../../admin/schema-builders.ts';
 import { parseJsonBody } from '../../requests/json-body.ts';
 import { checkRequestSecrets } from '../../requests/secret-checks.ts';
 import { draftTask, TASK_FIELD_DEFAULTS } from '../../requests/task-draft.ts';
 import { findTask } from '../../requests/task-lookup.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import { taskSchema } from '../../responses/schemas.ts';
 import { type ApiContext, defineRoute } from '../../route.ts';
 import { buildTaskResponse } from '../tasks/tasks.ts';
 
 const testBody = closedObject({
-  url: Type.Optional(
-    Type.String({
-      description: `The URL to notify: ${URL_DESCRIPTION}. It excludes \`task\` and \`on\`, which select a configured URL.`,
-    }),
+  url: optionalString(
+    `The URL to notify: ${URL_DESCRIPTION}. It excludes \`task\` and \`on\`, which select a configured URL.`,
   ),
   headers: Type.Optional(
     Type.Unsafe<Record<string, string>>({
@@ -49,15 +46,11 @@ const testBody = closedObject({
       description: 'The id of a task, or `key:` and its key. Its URL, format, headers and signature are used.',
     }),
   ),
-  on: Type.Optional(
-    enumSchema(
-      ['failure', 'success', 'target', 'problem'],
-      "Which configured URL to use: the task's or node's failure URL (the default), the task's `on_success`, or the node's `--on-target-url` or `--on-problem-url`.",
-    ),
+  on: optionalEnum(
+    ['failure', 'success', 'target', 'problem'],
+    "Which configured URL to use: the task's or node's failure URL (the default), the task's `on_success`, or the node's `--on-target-url` or `--on-problem-url`.",
   ),
-  format: Type.Optional(
-    enumSchema(NOTIFICATION_FORMATS, 'The default is the configured format, or `json` with `url`.'),
-  ),
+  format: optionalEnum(NOTIFICATION_FORMATS, 'The default is the configured format, or `json` with `url`.'),
 });
 
 type TestRequest = Static<typeof testBody>;

@@ -6,8 +6,7 @@ import {
   formatDaySpan,
 } from '../../../../schedule/calendars/calendar-content.ts';
 import { stripCalendarNamespace } from '../../../../schedule/calendars/calendars.ts';
-import { closedObject, nullable } from '../../../admin/schema-builders.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
+import { closedObject, enumSchema, nullable, optionalString } from '../../../admin/schema-builders.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
 
 /** The JSON form of a calendar, and its schema. */
@@ -24,7 +23,7 @@ export const calendarFields = {
       closedObject({
         name: Type.String({ description: 'The name in the uploaded file.' }),
         kind: enumSchema(['day_off', 'workday', 'omitted'], 'An omitted event does not affect any task.'),
-        reason: Type.Optional(Type.String({ description: 'Why the event was omitted.' })),
+        reason: optionalString('Why the event was omitted.'),
         days: dayList('The days of all events with this name.'),
       }),
       { description: 'The named and the omitted events. Absent if there are none.' },

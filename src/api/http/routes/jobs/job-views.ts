@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import type { JobView } from '../../../../node/service/reads/task-views.ts';
 import { JOB_STATES, type JobState } from '../../../../tasks/jobs/job-state.ts';
 import { parseTaskId } from '../../../../tasks/task.ts';
-import { closedObject, optionalText } from '../../../admin/schema-builders.ts';
+import { closedObject, optionalEnum, optionalText } from '../../../admin/schema-builders.ts';
 import { PAGE_READ_BATCH_SIZE } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -13,7 +13,6 @@ import {
 } from '../../requests/pagination.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-parameters.ts';
 import { parseTaskFilter, TASK_FILTER_PARAMETERS } from '../../requests/task-filter-parameters.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import { apiError, unavailableError } from '../../responses/api-error.ts';
 import { jobViewSchema, serializeJob } from '../../responses/job-json.ts';
 import { collectPage } from '../../responses/page-collector.ts';
@@ -63,8 +62,8 @@ const listJobs = defineRoute({
     app: TASK_FILTER_PARAMETERS.app,
     job: optionalText(64, 'Jobs of this type.'),
     tag: TASK_FILTER_PARAMETERS.tag,
-    state: Type.Optional(enumSchema(JOB_STATES, 'Jobs in this state.')),
-    order: Type.Optional(enumSchema(['oldest', 'newest'], '`oldest` (the default) or `newest` first.')),
+    state: optionalEnum(JOB_STATES, 'Jobs in this state.'),
+    order: optionalEnum(['oldest', 'newest'], '`oldest` (the default) or `newest` first.'),
   }),
   success: {
     status: 200,

@@ -18,7 +18,13 @@ import { COMMAND_RESULT_RETENTION_MS } from '../../../../tasks/limits.ts';
 import { getCurrentRun } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
 import { isInherited } from '../../../../tasks/upstream/upstream.ts';
-import { closedObject, nullable } from '../../../admin/schema-builders.ts';
+import {
+  closedObject,
+  nullable,
+  optionalBoolean,
+  optionalString,
+  optionalStrings,
+} from '../../../admin/schema-builders.ts';
 import { BULK_WRITE_BATCH_SIZE, CACHED_JOB_SETTINGS_MAX } from '../../limits.ts';
 import { createJobParser, type DraftCache, type JobRequest, toJobError } from '../../requests/job-request.ts';
 import { checkTaskSecrets, checkUpsertedSecrets } from '../../requests/secret-checks.ts';
@@ -44,13 +50,11 @@ const jobsBody = closedObject({
 });
 
 const resultSchema = closedObject({
-  id: Type.Optional(Type.String({ description: 'The id of the task.' })),
+  id: optionalString('The id of the task.'),
   run: Type.Optional(Type.Integer({ description: 'The first run that can have the result of this job.' })),
   next_at: Type.Optional(nullable('string', 'The due time. Null if the job has started, has finished or is paused.')),
-  duplicate: Type.Optional(
-    Type.Boolean({
-      description: 'True if the call was dropped, and the other fields describe the existing job. Otherwise absent.',
-    }),
+  duplicate: optionalBoolean(
+    'True if the call was dropped, and the other fields describe the existing job. Otherwise absent.',
   ),
   version: Type.Optional(
     Type.Integer({
@@ -58,10 +62,8 @@ const resultSchema = closedObject({
         'For `POST /v1/jobs/{id}/cancel`, if the call has a key and is no duplicate. 0 if it has no job to cancel.',
     }),
   ),
-  warnings: Type.Optional(
-    Type.Array(Type.String(), {
-      description: 'Why the `cron` of the job probably does not have the intended effect. Absent if there are none.',
-    }),
+  warnings: optionalStrings(
+    'Why the `cron` of the job probably does not have the intended effect. Absent if there are none.',
   ),
   error: Type.Optional(problemSchema),
 });

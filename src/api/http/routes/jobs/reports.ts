@@ -1,9 +1,8 @@
 import { type Static, Type } from 'typebox';
 import type { Execution } from '../../../../tasks/execution.ts';
 import { JOB_MESSAGE_CHARS_MAX } from '../../../../tasks/limits.ts';
-import { closedObject, nullable } from '../../../admin/schema-builders.ts';
+import { closedObject, enumSchema, nullable } from '../../../admin/schema-builders.ts';
 import { parseBearerToken } from '../../auth/authenticate.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import {
   type ApiError,
   apiError,

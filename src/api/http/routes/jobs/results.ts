@@ -2,8 +2,7 @@ import { type Static, Type } from 'typebox';
 import type { Consistency } from '../../../../node/service/reads/dispatcher.ts';
 import { AWAITED_RUNS_MAX, type JobOutcome } from '../../../../node/service/reads/job-outcomes.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
-import { closedObject, countSchema, type JsonOf } from '../../../admin/schema-builders.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
+import { closedObject, countSchema, enumSchema, type JsonOf, optionalEnum } from '../../../admin/schema-builders.ts';
 import { buildWaitParameter, parseWaitMs, waitUntil } from '../../requests/wait-parameter.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
@@ -46,7 +45,7 @@ const itemSchema = closedObject({
   result_error: executionSchema.properties.result_error,
   task: Type.Optional(taskReferenceSchema),
   execution: Type.Optional(executionSchema),
-  state: Type.Optional(enumSchema(['failed', 'cancelled', 'skipped'], 'How the job ended, if no run shows it.')),
+  state: optionalEnum(['failed', 'cancelled', 'skipped'], 'How the job ended, if no run shows it.'),
 });
 
 type Item = BodyOf<typeof itemSchema>;

@@ -7,7 +7,7 @@ import { EVENT_KINDS, type FeedEvent } from '../../../../node/observability/even
 import type { EventSubscriber, EventSubscription } from '../../../../node/observability/events/subscription.ts';
 import { ALL_NAMESPACES_SUBSCRIBERS_MAX, SUBSCRIBERS_MAX } from '../../../../node/observability/limits.ts';
 import { parseTaskName, TASK_NAME_PATTERN } from '../../../../tasks/task-name.ts';
-import { closedObject } from '../../../admin/schema-builders.ts';
+import { closedObject, optionalString } from '../../../admin/schema-builders.ts';
 import {
   EVENT_HEARTBEAT_MS,
   EVENT_STREAM_RECONNECT_MS,
@@ -29,11 +29,8 @@ const readEvents = defineRoute({
   path: '/v1/events',
   summary: 'Stream the events of the cluster as Server-Sent Events',
   query: closedObject({
-    after: Type.Optional(
-      Type.String({
-        description:
-          'Continue after the event with this id; it works at every node of the cluster. `oldest` starts with the oldest event in the log. By default, only new events are sent.',
-      }),
+    after: optionalString(
+      'Continue after the event with this id; it works at every node of the cluster. `oldest` starts with the oldest event in the log. By default, only new events are sent.',
     ),
     kind: Type.Optional(
       Type.String({

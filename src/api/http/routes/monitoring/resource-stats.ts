@@ -17,7 +17,15 @@ import {
 import type { ExecutionWithTask } from '../../../../node/service/reads/run-reads.ts';
 import { toLimitJson } from '../../../../tasks/cluster/named-limits.ts';
 import { WAIT_REASONS } from '../../../../tasks/runs/queue-kinds.ts';
-import { closedObject, countSchema, nullable, nullableEnum, optionalText } from '../../../admin/schema-builders.ts';
+import {
+  closedObject,
+  countSchema,
+  enumSchema,
+  nullable,
+  nullableEnum,
+  optionalEnum,
+  optionalText,
+} from '../../../admin/schema-builders.ts';
 import {
   backlogWindowsField,
   jobQueueFields,
@@ -26,7 +34,6 @@ import {
 } from '../../../admin/target-operations.ts';
 import { RESOURCE_NAME_CHARS_MAX, TARGET_NAME_CHARS_MAX } from '../../limits.ts';
 import { NAMESPACE_PATTERN } from '../../namespaces.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { deadLetterSchema } from '../../responses/schemas.ts';
@@ -184,7 +191,7 @@ const readTargetStats = defineRoute({
   query: closedObject({
     namespace: namespaceParameter,
     target: optionalText(TARGET_NAME_CHARS_MAX, 'Only this origin or worker.'),
-    window: Type.Optional(enumSchema(['hour', 'day'], 'The period of the latencies: `hour` (the default) or `day`.')),
+    window: optionalEnum(['hour', 'day'], 'The period of the latencies: `hour` (the default) or `day`.'),
   }),
   success: {
     status: 200,

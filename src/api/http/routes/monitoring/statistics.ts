@@ -5,8 +5,15 @@ import {
   type StatisticsCounts,
   type StatisticsWindow,
 } from '../../../../node/observability/statistics.ts';
-import { closedObject, countSchema, nullableObject, timestampSchema } from '../../../admin/schema-builders.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
+import {
+  booleanParameter,
+  closedObject,
+  countSchema,
+  enumSchema,
+  nullableObject,
+  optionalEnum,
+  timestampSchema,
+} from '../../../admin/schema-builders.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { defineRoute } from '../../route.ts';
 
@@ -67,8 +74,8 @@ export const statisticsRoute = defineRoute({
   coversAllTasks: true,
   summary: 'Read recent statistics of the whole cluster, up to the last log entry that this node has applied',
   query: closedObject({
-    window: Type.Optional(enumSchema(WINDOWS, '`hour` (the default) or `day`.')),
-    notifications: Type.Optional(enumSchema(['true', 'false'], '`false` omits the runs of notification tasks.')),
+    window: optionalEnum(WINDOWS, '`hour` (the default) or `day`.'),
+    notifications: booleanParameter('`false` omits the runs of notification tasks.'),
   }),
   success: { status: 200, description: 'Counts, by log time.', schema: statisticsSchema },
   errors: [],

@@ -6,10 +6,18 @@ import { mergeByTime } from '../../../../trace/merge-by-time.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../../../../trace/trace-page.ts';
 import type { TraceQuery } from '../../../../trace/trace-query.ts';
 import { createTraceHeader } from '../../../admin/read-operations.ts';
-import { closedObject, countSchema, optionalText, timestampSchema } from '../../../admin/schema-builders.ts';
+import {
+  booleanParameter,
+  closedObject,
+  countSchema,
+  optionalEnum,
+  optionalString,
+  optionalText,
+  timestampSchema,
+} from '../../../admin/schema-builders.ts';
 import { isCrossSiteRequest } from '../../auth/authenticate.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
-import { enumSchema, instantSchema } from '../../requests/task-schema.ts';
+import { instantSchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError } from '../../responses/api-error.ts';
 import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
 import { type ApiRequest, defineRoute } from '../../route.ts';
@@ -67,11 +75,7 @@ export const clusterTraceRoute = defineRoute({
     'Read the consensus trace of every member since the last request, which keeps tracing on for 10 s. With `from` and `to`, read the records ' +
     'that are always retained for that time range: elections from the last week, and everything else from the last few minutes',
   query: closedObject({
-    after: Type.Optional(
-      Type.String({
-        description: 'The cursor of the previous response; by default, all trace records are returned.',
-      }),
-    ),
+    after: optionalString('The cursor of the previous response; by default, all trace records are returned.'),
     from: Type.Optional(instantSchema('The start of a time range in the past.')),
     to: Type.Optional(instantSchema('The end of the time range; by default, now.')),
     task: Type.Optional(
@@ -90,10 +94,8 @@ export const clusterTraceRoute = defineRoute({
       TARGET_CHARS_MAX,
       'Return only the records of this target and its tasks, such as `https://api.example`.',
     ),
-    machine: Type.Optional(enumSchema(Object.keys(machines), 'Return only the records of this state machine.')),
-    heartbeats: Type.Optional(
-      enumSchema(['true', 'false'], '`false` omits the steps that only exchange heartbeats. The default is `true`.'),
-    ),
+    machine: optionalEnum(Object.keys(machines), 'Return only the records of this state machine.'),
+    heartbeats: booleanParameter('`false` omits the steps that only exchange heartbeats. The default is `true`.'),
   }),
   success: {
     status: 200,

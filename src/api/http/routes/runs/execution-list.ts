@@ -5,7 +5,7 @@ import { originOf } from '../../../../tasks/callbacks/destination.ts';
 import type { ExecutionState } from '../../../../tasks/execution.ts';
 import type { ExecutionFilter } from '../../../../tasks/runs/execution-filter.ts';
 import { parseTaskId } from '../../../../tasks/task.ts';
-import { closedObject, optionalText } from '../../../admin/schema-builders.ts';
+import { booleanParameter, closedObject, optionalText } from '../../../admin/schema-builders.ts';
 import { TAG_CHARS_MAX } from '../../limits.ts';
 import { NAMESPACE_PATTERN } from '../../namespaces.ts';
 import {
@@ -22,7 +22,6 @@ import {
   TARGET_PARAMETER,
 } from '../../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import {
   INVALID_TIME_BOUND_MESSAGE,
   parseTimeBound,
@@ -71,7 +70,7 @@ export const listAllExecutionsRoute = defineRoute({
       'Runs that were due at or after this time: a duration before now such as `2h`, a date in UTC, or a timestamp.',
     ),
     to: optionalText(TIME_BOUND_CHARS_MAX, 'The end of the range of due times (exclusive), in the same forms.'),
-    notifications: Type.Optional(enumSchema(['true', 'false'], '`false` omits the runs of notification tasks.')),
+    notifications: booleanParameter('`false` omits the runs of notification tasks.'),
   }),
   success: {
     status: 200,

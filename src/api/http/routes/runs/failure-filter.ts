@@ -11,7 +11,7 @@ import { matchesTagFilter } from '../../../../tasks/notifications/notification-t
 import { matchesFailureReason } from '../../../../tasks/runs/failure-reason.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { DefinitionSummary, TaskSummary } from '../../../../tasks/task-summary.ts';
-import { optionalText } from '../../../admin/schema-builders.ts';
+import { optionalEnum, optionalText } from '../../../admin/schema-builders.ts';
 import { FAILURES_BATCH_SIZE, FAILURES_GROUPED_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import { decodeDeadLetterCursor, EXECUTION_PAGE_LIMITS, parsePageQuery } from '../../requests/pagination.ts';
 import {
@@ -22,7 +22,7 @@ import {
 } from '../../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
-import { enumSchema, instantSchema } from '../../requests/task-schema.ts';
+import { instantSchema } from '../../requests/task-schema.ts';
 import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
 import type { ApiRequest } from '../../route.ts';
 
@@ -38,11 +38,9 @@ export const FAILURE_FILTER_PARAMETERS = {
     300,
     'Runs of exactly this target, in the format of the `target` field in lists: scheme, host and port.',
   ),
-  delivery: Type.Optional(
-    enumSchema(
-      DELIVERY_GUARANTEES,
-      'Runs of tasks with this `delivery`. `at_least_once` excludes the runs that must not be sent twice.',
-    ),
+  delivery: optionalEnum(
+    DELIVERY_GUARANTEES,
+    'Runs of tasks with this `delivery`. `at_least_once` excludes the runs that must not be sent twice.',
   ),
   from: Type.Optional(instantSchema('Runs that failed at or after this time.')),
   to: Type.Optional(instantSchema('Runs that failed before this time.')),

@@ -5,7 +5,7 @@ import type { DeadLetter, RunFailure } from '../../../../store/state/queries/fai
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
 import { formatFailureReason, matchesFailureReason } from '../../../../tasks/runs/failure-reason.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
-import { closedObject, countSchema, nullable } from '../../../admin/schema-builders.ts';
+import { closedObject, countSchema, nullable, optionalBoolean } from '../../../admin/schema-builders.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, FAILURES_GROUPED_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -203,7 +203,7 @@ function createRunHandler(type: RunCommandType, status: 200 | 202) {
 const bulkBody = closedObject({
   filter: Type.Object(
     {
-      all: Type.Optional(Type.Boolean({ description: 'Must be true if there is no other filter.' })),
+      all: optionalBoolean('Must be true if there is no other filter.'),
       ...FAILURE_FILTER_PARAMETERS,
       ...ACTION_NAME_PARAMETERS,
     },

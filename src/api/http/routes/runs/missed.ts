@@ -1,4 +1,3 @@
-import { Type } from 'typebox';
 import type { WithTask } from '../../../../node/service/reads/definition.ts';
 import type { MissedDueTimes } from '../../../../store/state/projection-protocol.ts';
 import { matchesTarget } from '../../../../tasks/callbacks/target-filter.ts';
@@ -6,7 +5,7 @@ import { matchesNameFilter } from '../../../../tasks/jobs/name-filter.ts';
 import { matchesTagFilter } from '../../../../tasks/notifications/notification-tag.ts';
 import type { TaskId, TaskRecord } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
-import { optionalText } from '../../../admin/schema-builders.ts';
+import { booleanParameter, optionalText } from '../../../admin/schema-builders.ts';
 import { EXECUTION_PAGE_ITEMS_MAX, TAG_CHARS_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -22,7 +21,6 @@ import {
   TARGET_PARAMETER,
 } from '../../requests/run-filter-parameters.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import {
   INVALID_TIME_BOUND_MESSAGE,
   parseTimeBound,
@@ -56,9 +54,7 @@ export const listMissedRoute = defineRoute({
       'Due times that were skipped since then: a duration such as `7d`, a date in UTC, or a timestamp.',
     ),
     until: optionalText(TIME_BOUND_CHARS_MAX, 'The end of that range (exclusive), in the same forms.'),
-    dead_letters: Type.Optional(
-      enumSchema(['true', 'false'], '`false` omits the due times that have a dead letter, as after `start_within`.'),
-    ),
+    dead_letters: booleanParameter('`false` omits the due times that have a dead letter, as after `start_within`.'),
   }),
   success: {
     status: 200,

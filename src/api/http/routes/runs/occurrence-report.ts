@@ -9,10 +9,14 @@ import { parseTaskId, type TaskId } from '../../../../tasks/task.ts';
 import { TASK_KEY_CHARS_MAX } from '../../../../tasks/task-key-format.ts';
 import { getTaskKind, TASK_KINDS } from '../../../../tasks/task-kind.ts';
 import {
+  booleanParameter,
   closedObject,
   countSchema,
+  enumSchema,
   type JsonOf,
   nullableObject,
+  optionalCount,
+  optionalEnum,
   optionalText,
   timestampSchema,
 } from '../../../admin/schema-builders.ts';
@@ -33,7 +37,6 @@ import {
 import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../../requests/report-period.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { parseTaskFilter, TASK_KIND_PARAMETERS } from '../../requests/task-filter-parameters.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import { backpressureError, fieldError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse, stringifyAs } from '../../responses/checked-json.ts';
 import { RawJson } from '../../responses/raw-json.ts';
@@ -75,7 +78,7 @@ const exceptionSchema = closedObject({
 const taskReportSchema = closedObject({
   task: taskReferenceSchema,
   kind: enumSchema(TASK_KINDS, 'The kind of the task. A recurring job is a schedule.'),
-  tasks: Type.Optional(countSchema('The number of one-time tasks that the item sums. `task` is the first of them.')),
+  tasks: optionalCount('The number of one-time tasks that the item sums. `task` is the first of them.'),
   timezone: Type.String({ description: 'The time zone of the days.' }),
   from: timestampSchema('The start of the period.'),
   to: timestampSchema('The end of the period (exclusive).'),
@@ -118,12 +121,10 @@ export const occurrenceReportRoute = defineRoute({
       }),
     ),
     ...TASK_KIND_PARAMETERS,
-    days: Type.Optional(enumSchema(['true', 'false'], '`false` omits the days.')),
-    sum: Type.Optional(
-      enumSchema(
-        ['uneventful', 'idle'],
-        '`uneventful` sums the one-time tasks that have succeeded or have nothing due, and `idle` only the latter. An item sums jobs of one type, or HTTP tasks. Several items can have the same type.',
-      ),
+    days: booleanParameter('`false` omits the days.'),
+    sum: optionalEnum(
+      ['uneventful', 'idle'],
+      '`uneventful` sums the one-time tasks that have succeeded or have nothing due, and `idle` only the latter. An item sums jobs of one type, or HTTP tasks. Several items can have the same type.',
     ),
   }),
   success: {

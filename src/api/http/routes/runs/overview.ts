@@ -2,10 +2,15 @@ import { Type } from 'typebox';
 import type { ExecutionWithTask } from '../../../../node/service/reads/run-reads.ts';
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import type { QueuedStatus } from '../../../../tasks/runs/waits.ts';
-import { closedObject, countSchema, optionalText, timestampSchema } from '../../../admin/schema-builders.ts';
+import {
+  booleanParameter,
+  closedObject,
+  countSchema,
+  optionalText,
+  timestampSchema,
+} from '../../../admin/schema-builders.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../../requests/pagination.ts';
 import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { deadLetterSchema } from '../../responses/schemas.ts';
@@ -37,11 +42,8 @@ const listRunning = defineRoute({
       `the maximum number of runs to list; the default is ${EXECUTION_PAGE_LIMITS.defaultSize}`,
     ),
     namespace: optionalText(64, 'Only the runs of this namespace.'),
-    notifications: Type.Optional(
-      enumSchema(
-        ['true', 'false'],
-        '`false` omits the runs of notification tasks, except from the count of runs that are queued on the leader.',
-      ),
+    notifications: booleanParameter(
+      '`false` omits the runs of notification tasks, except from the count of runs that are queued on the leader.',
     ),
     ...CONSISTENCY_PARAMETER,
   }),

@@ -5,7 +5,7 @@ import { splitByBodySize } from '../../../../tasks/callbacks/large-bodies.ts';
 import type { ChangeCommand, RefusalCode } from '../../../../tasks/decide/command.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
-import { closedObject, nullable } from '../../../admin/schema-builders.ts';
+import { closedObject, nullable, optionalBoolean } from '../../../admin/schema-builders.ts';
 import { BULK_TASKS_MAX, CURSOR_CHARS_MAX } from '../../limits.ts';
 import { type ApiError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
@@ -23,7 +23,7 @@ export const buildBulkFields = (items: 'tasks' | 'runs') => ({
     }),
   ),
   cursor: Type.Optional(nullable('string', '`next_cursor` of the previous response.', { maxLength: CURSOR_CHARS_MAX })),
-  dry_run: Type.Optional(Type.Boolean({ description: `Only count the ${items}, without changing them.` })),
+  dry_run: optionalBoolean(`Only count the ${items}, without changing them.`),
 });
 
 export const taskProblemSchema = closedObject({

@@ -6,11 +6,18 @@ import type { HealthCounts, Incident } from '../../../../tasks/health/incidents.
 import { INCIDENT_TASKS_MAX } from '../../../../tasks/limits.ts';
 import type { TaskKind } from '../../../../tasks/task-kind.ts';
 import { clusterProblemsSchema } from '../../../admin/read-operations.ts';
-import { closedObject, countSchema, nullable, timestampSchema } from '../../../admin/schema-builders.ts';
+import {
+  closedObject,
+  countSchema,
+  enumSchema,
+  nullable,
+  optionalBoolean,
+  optionalString,
+  timestampSchema,
+} from '../../../admin/schema-builders.ts';
 import { authorizeNamespace } from '../../auth/authorize.ts';
 import { NAMESPACE_PATTERN } from '../../namespaces.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-parameters.ts';
-import { enumSchema } from '../../requests/task-schema.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { longRequestsSchema, missingUpstreamSchema, taskReferenceSchema } from '../../responses/schemas.ts';
@@ -23,26 +30,15 @@ export const incidentSchema = closedObject({
   target: nullable('string', 'The target or the worker. For a notification, only the origin of its URL.'),
   limit: nullable('string', 'The name of the limit. Null for the limit of a group.'),
   cause: nullable('string', 'The status or the error, such as `HTTP 503` or `timeout`.'),
-  reason: Type.Optional(
-    Type.String({ description: 'For `failed_runs`: the `reason` that selects their dead letters.' }),
-  ),
-  outcome_unknown: Type.Optional(
-    Type.Boolean({ description: 'For `failed_runs`: true if the runs have ended as `unknown`.' }),
-  ),
-  job: Type.Optional(Type.String({ description: 'For `failed_runs` and `scheduling_paused` of jobs: the job type.' })),
-  error_type: Type.Optional(Type.String({ description: 'The type of the error that the handler threw.' })),
-  heartbeats_stopped: Type.Optional(
-    Type.Boolean({ description: 'For `no_worker`: true if the worker of a running job has stopped polling.' }),
-  ),
-  interrupted: Type.Optional(
-    Type.Boolean({ description: 'For `failed_runs`: true if stopping workers have interrupted the job repeatedly.' }),
-  ),
+  reason: optionalString('For `failed_runs`: the `reason` that selects their dead letters.'),
+  outcome_unknown: optionalBoolean('For `failed_runs`: true if the runs have ended as `unknown`.'),
+  job: optionalString('For `failed_runs` and `scheduling_paused` of jobs: the job type.'),
+  error_type: optionalString('The type of the error that the handler threw.'),
+  heartbeats_stopped: optionalBoolean('For `no_worker`: true if the worker of a running job has stopped polling.'),
+  interrupted: optionalBoolean('For `failed_runs`: true if stopping workers have interrupted the job repeatedly.'),
   long_requests: longRequestsSchema,
-  upstream: Type.Optional(
-    Type.String({
-      description:
-        'For `queued`: the key of the upstream task that blocks the tasks. `cause` is then `failed`, `missed`, `paused` or `blocked`.',
-    }),
+  upstream: optionalString(
+    'For `queued`: the key of the upstream task that blocks the tasks. `cause` is then `failed`, `missed`, `paused` or `blocked`.',
   ),
   missing_upstream: missingUpstreamSchema,
   since: timestampSchema('When the outage began, or the first task was affected.'),
