@@ -1,11 +1,12 @@
 import { hash } from 'node:crypto';
-import { type TSchema } from 'typebox';
+import { type TSchema, Type } from 'typebox';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import type { Consistency } from '../../../node/service/reads/dispatcher.ts';
 import { parseTraceContext, type TraceContext } from '../../../tasks/callbacks/trace-context.ts';
 import type { CreateTask } from '../../../tasks/decide/command.ts';
 import { closedObject, optionalEnum } from '../../admin/schema-builders.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../limits.ts';
+import { NAMESPACE_PATTERN } from '../namespaces.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import type { ApiRequest, HeaderParameter } from '../route.ts';
 
@@ -86,6 +87,9 @@ export const CONSISTENCY_PARAMETER: Readonly<Record<'consistency', TSchema>> = {
     '`linearizable` (the default), or `stale`: read the local state of this node, which may be out of date.',
   ),
 };
+
+export const namespaceParameter = (description: string) =>
+  Type.Optional(Type.String({ pattern: NAMESPACE_PATTERN, description }));
 
 export const consistencyQuerySchema = closedObject(CONSISTENCY_PARAMETER);
 

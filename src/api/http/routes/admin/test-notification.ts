@@ -3,7 +3,7 @@ import { ok, type Result, refused } from '../../../../lib/base/result.ts';
 import { scopeCallbackRules } from '../../../../node/delivery/validate-callback.ts';
 import { isMailAddress, isMailUrl } from '../../../../tasks/callbacks/mail-url.ts';
 import type { TaskDraft } from '../../../../tasks/decide/command.ts';
-import { HEADER_NAME_SCHEMA, URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
+import { URL_DESCRIPTION } from '../../../../tasks/fields/notification-field.ts';
 import { TASK_FIELDS } from '../../../../tasks/fields/task-fields.ts';
 import { NOTIFICATION_FORMATS } from '../../../../tasks/notifications/format-names.ts';
 import { formatOf, successRuleOf } from '../../../../tasks/notifications/formats.ts';
@@ -16,6 +16,7 @@ import { parseJsonBody } from '../../requests/json-body.ts';
 import { checkRequestSecrets } from '../../requests/secret-checks.ts';
 import { draftTask, TASK_FIELD_DEFAULTS } from '../../requests/task-draft.ts';
 import { findTask } from '../../requests/task-lookup.ts';
+import { taskCreateBodySchema } from '../../requests/task-schema.ts';
 import { type ApiError, apiError, fieldError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import { taskSchema } from '../../responses/schemas.ts';
 import { type ApiContext, defineRoute } from '../../route.ts';
@@ -27,9 +28,7 @@ const testBody = closedObject({
   ),
   headers: Type.Optional(
     Type.Unsafe<Record<string, string>>({
-      type: 'object',
-      propertyNames: HEADER_NAME_SCHEMA,
-      additionalProperties: { type: 'string' },
+      ...taskCreateBodySchema.properties.callback.properties.headers,
       description: 'Request headers for `url`. The rules for callback headers apply.',
     }),
   ),

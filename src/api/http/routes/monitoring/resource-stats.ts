@@ -33,7 +33,7 @@ import {
   toWindowJson,
 } from '../../../admin/target-operations.ts';
 import { RESOURCE_NAME_CHARS_MAX, TARGET_NAME_CHARS_MAX } from '../../limits.ts';
-import { NAMESPACE_PATTERN } from '../../namespaces.ts';
+import { namespaceParameter } from '../../requests/shared-parameters.ts';
 import { type ApiError, apiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { deadLetterSchema } from '../../responses/schemas.ts';
@@ -44,11 +44,8 @@ import { type ApiContext, defineRoute } from '../../route.ts';
 
 const text = (description: string) => Type.String({ description });
 
-const namespaceParameter = Type.Optional(
-  Type.String({
-    pattern: NAMESPACE_PATTERN,
-    description: 'Counts only the tasks of this namespace. A token with a namespace always gets its own.',
-  }),
+const namespaceFilter = namespaceParameter(
+  'Counts only the tasks of this namespace. A token with a namespace always gets its own.',
 );
 const completeField = Type.Boolean({
   description: 'False if there is too much to list or count. The numbers are then lower bounds.',
@@ -189,7 +186,7 @@ const readTargetStats = defineRoute({
   path: '/v1/targets/stats',
   summary: 'List all targets and workers in use, with their state, queues and latency by path',
   query: closedObject({
-    namespace: namespaceParameter,
+    namespace: namespaceFilter,
     target: optionalText(TARGET_NAME_CHARS_MAX, 'Only this origin or worker.'),
     window: optionalEnum(['hour', 'day'], 'The period of the latencies: `hour` (the default) or `day`.'),
   }),
@@ -267,7 +264,7 @@ const listLimits = defineRoute({
   path: '/v1/limits',
   summary: 'List the shared limits, with their usage, queues and the runs that hold their slots',
   query: closedObject({
-    namespace: namespaceParameter,
+    namespace: namespaceFilter,
     name: optionalText(RESOURCE_NAME_CHARS_MAX, 'Only this limit.'),
   }),
   success: {

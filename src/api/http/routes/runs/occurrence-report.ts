@@ -113,12 +113,9 @@ export const occurrenceReportRoute = defineRoute({
     ...REPORT_PERIOD_PARAMETERS,
     task_id: optionalText(19, 'The id of a task to report alone, without another filter or `cursor`.'),
     key: optionalText(TASK_KEY_CHARS_MAX, 'Tasks that have this key, or had it when they finished.'),
-    tag: Type.Optional(
-      Type.String({
-        minLength: 1,
-        maxLength: TAG_CHARS_MAX,
-        description: `Tasks with this tag. Notifications are only included with the tag \`${NOTIFICATION_TAG}\`.`,
-      }),
+    tag: optionalText(
+      TAG_CHARS_MAX,
+      `Tasks with this tag. Notifications are only included with the tag \`${NOTIFICATION_TAG}\`.`,
     ),
     ...TASK_KIND_PARAMETERS,
     days: booleanParameter('`false` omits the days.'),

@@ -1,9 +1,8 @@
 import { Type } from 'typebox';
 import { closedObject, timestampSchema } from '../../../admin/schema-builders.ts';
 import { authorizeNamespace } from '../../auth/authorize.ts';
-import { NAMESPACE_PATTERN } from '../../namespaces.ts';
 import { buildCountParameterSchema } from '../../requests/pagination.ts';
-import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-parameters.ts';
+import { CONSISTENCY_PARAMETER, namespaceParameter, parseConsistency } from '../../requests/shared-parameters.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { jsonResponse } from '../../responses/checked-json.ts';
 import { taskReferenceSchema } from '../../responses/schemas.ts';
@@ -30,9 +29,7 @@ export const upcomingRunsRoute = defineRoute({
   summary: 'List the schedules that run next',
   query: closedObject({
     limit: buildCountParameterSchema(ITEMS_MAX, `the maximum number of items; the default is ${ITEMS_DEFAULT}`),
-    namespace: Type.Optional(
-      Type.String({ pattern: NAMESPACE_PATTERN, description: 'Only the schedules of this namespace.' }),
-    ),
+    namespace: namespaceParameter('Only the schedules of this namespace.'),
     ...CONSISTENCY_PARAMETER,
   }),
   success: { status: 200, description: 'The next runs that the token can see.', schema: upcomingRunsSchema },

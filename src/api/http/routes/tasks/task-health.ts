@@ -16,8 +16,7 @@ import {
   timestampSchema,
 } from '../../../admin/schema-builders.ts';
 import { authorizeNamespace } from '../../auth/authorize.ts';
-import { NAMESPACE_PATTERN } from '../../namespaces.ts';
-import { CONSISTENCY_PARAMETER, parseConsistency } from '../../requests/shared-parameters.ts';
+import { CONSISTENCY_PARAMETER, namespaceParameter, parseConsistency } from '../../requests/shared-parameters.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { longRequestsSchema, missingUpstreamSchema, taskReferenceSchema } from '../../responses/schemas.ts';
@@ -90,12 +89,7 @@ export const taskHealthRoute = defineRoute({
   path: '/v1/health',
   summary: 'Count the tasks by health state, and list the incidents by cause',
   query: closedObject({
-    namespace: Type.Optional(
-      Type.String({
-        pattern: NAMESPACE_PATTERN,
-        description: 'Only the tasks of this namespace, and no cluster problems.',
-      }),
-    ),
+    namespace: namespaceParameter('Only the tasks of this namespace, and no cluster problems.'),
     ...CONSISTENCY_PARAMETER,
   }),
   success: {
