@@ -2,7 +2,7 @@ import { scopeCallbackRules } from '../../../node/delivery/validate-callback.ts'
 import { createMissingNamespaceRefusal, createScopedNode } from '../../../node/scoped-node.ts';
 import { hasRole, type Role } from '../../../tasks/access/grant.ts';
 import { isNamespace, NAMESPACE_FORMAT_MESSAGE } from '../namespaces.ts';
-import { type ApiError, apiError, fieldError, refusalToApiError } from '../responses/api-error.ts';
+import { type ApiError, apiError, invalidField, refusalToApiError } from '../responses/api-error.ts';
 import type { HandlerDeps } from '../responses/respond.ts';
 import type { ApiContext, ApiRequest, ApiRoute } from '../route.ts';
 import type { Caller } from './caller.ts';
@@ -81,7 +81,7 @@ export function authorize(
     return apiError('forbidden', `this request requires the role ${needed}, but your token has ${role}${hint}`);
   }
   if (pathNamespace !== undefined && !isNamespace(pathNamespace))
-    return fieldError('validation_failed', '/namespace', NAMESPACE_FORMAT_MESSAGE);
+    return invalidField('/namespace', NAMESPACE_FORMAT_MESSAGE);
   // The query is not validated yet, so a parameter may be an array instead of a string.
   const isByKey = String(params.task_id ?? query.task_id).startsWith('key:') || query.key !== undefined;
   if (isByKey && pathNamespace === undefined && namespace !== null)

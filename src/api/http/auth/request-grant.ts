@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { ok, type Result, refused } from '../../../lib/base/result.ts';
 import { chooseGrant, type GroupGrant } from '../../../tasks/access/group-grants.ts';
 import { ALL_NAMESPACES, isNamespace, NAMESPACE_FORMAT_MESSAGE, NAMESPACE_HEADER } from '../namespaces.ts';
-import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, apiError, refuseField } from '../responses/api-error.ts';
 
 /** Chooses the grant under which the request of a person runs. From there on, it is treated like that of a token. */
 
@@ -30,8 +30,7 @@ export function chooseRequestGrant(
   const covering = chooseGrant(grants, named);
   const own = [...new Set(grants.map(({ namespace }) => namespace))];
   const isWrite = routed?.isScopedWrite === true;
-  if (isWrite && named !== null && !isNamespace(named))
-    return refused(fieldError('validation_failed', '/namespace', NAMESPACE_FORMAT_MESSAGE));
+  if (isWrite && named !== null && !isNamespace(named)) return refuseField('/namespace', NAMESPACE_FORMAT_MESSAGE);
   if (covering !== undefined) {
     // A handler knows only the namespace of the path. Without one, a bulk action would reach the tasks of every team.
     const needsLimit = isWrite && named !== null && routed.pathNamespace === undefined && !routed.hasTaskId;

@@ -1,5 +1,5 @@
 import { isRecord } from '../../../lib/base/is-record.ts';
-import { type ApiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, invalidField } from '../responses/api-error.ts';
 import type { ApiRequest, ApiRoute } from '../route.ts';
 import { escapeJsonPointer, normalizeName, truncateName } from './schema-validation.ts';
 
@@ -68,8 +68,7 @@ function hasDryRunMember(file: Uint8Array): boolean {
 }
 
 export const ignoredError = (name: string): ApiError =>
-  fieldError(
-    'validation_failed',
+  invalidField(
     `/${truncateName(escapeJsonPointer(name))}`,
     'has no effect in this part of the request, so nothing was changed',
   );

@@ -1,9 +1,9 @@
 import { type Static, Type } from 'typebox';
-import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { ok, type Result } from '../../../lib/base/result.ts';
 import type { InitialState } from '../../../tasks/decide/initial-state.ts';
 import { MAX_RUNS_UPPER_BOUND } from '../../../tasks/limits.ts';
 import { closedObject, optionalBoolean } from '../../admin/schema-builders.ts';
-import { type ApiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, refuseField } from '../responses/api-error.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from './task-draft.ts';
 import { instantSchema } from './task-schema.ts';
 
@@ -34,7 +34,7 @@ export type InitialStateJson = Static<typeof initialStateSchema>;
 
 export function parseInitialState({ paused, anchor, seed, runs }: InitialStateJson): Result<InitialState, ApiError> {
   const anchorMs = anchor === undefined ? undefined : parseRfc3339(anchor);
-  if (anchorMs === null) return refused(fieldError('validation_failed', '/initial/anchor', INVALID_INSTANT_MESSAGE));
+  if (anchorMs === null) return refuseField('/initial/anchor', INVALID_INSTANT_MESSAGE);
   return ok({
     ...(paused === true ? { paused } : {}),
     ...(anchorMs === undefined ? {} : { anchorMs }),

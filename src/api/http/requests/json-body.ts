@@ -3,7 +3,7 @@ import { findExcessiveNesting } from '../../../lib/text/json-span.ts';
 import { describeJsonError, formatLineAndColumn } from '../../../lib/text/json-syntax-error.ts';
 import { decodeText, findUndecodable } from '../../../lib/text/text-encoding.ts';
 import { JSON_MEMBERS_MAX, JSON_NESTING_MAX } from '../limits.ts';
-import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, apiError, invalidField } from '../responses/api-error.ts';
 import { escapeJsonPointer } from './schema-validation.ts';
 
 /** A parsed JSON body and its source text. Some values must be stored exactly as the client sent them. */
@@ -87,11 +87,7 @@ export function checkMemberCounts(
     .split('/')
     .slice(1)
     .reduce((outer, name) => outer?.properties?.[name], schema as Limits)?.maxItems;
-  return fieldError(
-    'validation_failed',
-    path,
-    maxItems === undefined ? 'has too many members' : `must have at most ${maxItems} items`,
-  );
+  return invalidField(path, maxItems === undefined ? 'has too many members' : `must have at most ${maxItems} items`);
 }
 
 /** Returns the path relative to `value`. The path is built only on failure, to keep valid requests fast. */

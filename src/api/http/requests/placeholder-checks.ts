@@ -5,7 +5,7 @@ import { findLiteralPlaceholders, type Placeholder } from '../../../tasks/callba
 import type { TaskChanges, TaskDraft } from '../../../tasks/decide/command.ts';
 import { isJobPayload } from '../../../tasks/jobs/job-type.ts';
 import type { TaskDefinition } from '../../../tasks/task.ts';
-import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
+import { type ApiError, invalidField, unavailableError } from '../responses/api-error.ts';
 import { checkNewOffsets, isOneTime } from './variable-checks.ts';
 
 const identify = ({ subject, text }: Placeholder): string => `${subject} ${text}`;
@@ -40,7 +40,7 @@ function checkAdded(
   );
   if (added === undefined) return null;
   const cause = `because ${added.subject} would be sent literally: ${added.remedy}`;
-  if (added.brokenUrl !== undefined) return fieldError('validation_failed', added.brokenUrl, `is invalid, ${cause}`);
+  if (added.brokenUrl !== undefined) return invalidField(added.brokenUrl, `is invalid, ${cause}`);
   const message = `is required, ${cause}. To send the text as it is, set "variables" to "${after.variables ?? 'off'}"`;
-  return fieldError('validation_failed', '/variables', message);
+  return invalidField('/variables', message);
 }

@@ -6,7 +6,7 @@ import { findZone, UTC_ZONE, type Zone } from '../../../schedule/zones/time-zone
 import { LEDGER_RETENTION_MS } from '../../../tasks/ledger/ledger.ts';
 import type { ReportPeriod } from '../../../tasks/ledger/report.ts';
 import { optionalText } from '../../admin/schema-builders.ts';
-import { type ApiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, fieldError, refuseField } from '../responses/api-error.ts';
 import { INVALID_TIME_BOUND_MESSAGE, parseTimeBound, TIME_BOUND_CHARS_MAX, type TimeBound } from './time-bound.ts';
 
 const DEFAULT_SINCE = '30d';
@@ -38,18 +38,17 @@ export function parseReportPeriod(
   nowMs: number,
 ): Result<(taskTimezone: string) => ZonedPeriod, ApiError> {
   const since = parseTimeBound(query.since ?? DEFAULT_SINCE, nowMs);
-  if (since === null) return refused(fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE));
+  if (since === null) return refuseField('/since', INVALID_TIME_BOUND_MESSAGE);
   const until = query.until === undefined ? undefined : parseTimeBound(query.until, nowMs);
-  if (until === null) return refused(fieldError('validation_failed', '/until', INVALID_TIME_BOUND_MESSAGE));
+  if (until === null) return refuseField('/until', INVALID_TIME_BOUND_MESSAGE);
   const zone = query.timezone === undefined ? undefined : parseZoneName(query.timezone);
   if (zone === null)
     return refused(fieldError('timezone_refused', '/timezone', describeUnknownZone(query.timezone ?? '')));
   if (until !== undefined && endOf(until, zone ?? UTC_ZONE) <= startOf(since, zone ?? UTC_ZONE))
-    return refused(fieldError('validation_failed', '/until', `must be later than since (default: ${DEFAULT_SINCE})`));
+    return refuseField('/until', `must be later than since (default: ${DEFAULT_SINCE})`);
   // Today's date may already have begun in a task's time zone, although it has not in UTC.
   const slackMs = since.kind === 'date' && zone === undefined ? UTC_OFFSET_MAX_MS : 0;
-  if (startOf(since, zone ?? UTC_ZONE) > nowMs + slackMs)
-    return refused(fieldError('validation_failed', '/since', 'must not be in the future'));
+  if (startOf(since, zone ?? UTC_ZONE) > nowMs + slackMs) return refuseField('/since', 'must not be in the future');
   const periods = new Map<string, ZonedPeriod>();
   return ok((taskTimezone) => {
     const chosen = zone ?? findZone(taskTimezone) ?? UTC_ZONE;

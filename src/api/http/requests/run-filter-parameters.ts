@@ -1,9 +1,9 @@
-import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { ok, type Result } from '../../../lib/base/result.ts';
 import { ERROR_TYPE_CHARS_MAX } from '../../../tasks/limits.ts';
 import { parseTargetKeys } from '../../../tasks/retries/outage.ts';
 import { optionalText } from '../../admin/schema-builders.ts';
 import { TASK_NAME_CHARS_MAX } from '../limits.ts';
-import { type ApiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, refuseField } from '../responses/api-error.ts';
 
 /** The parameters that the lists of runs, dead letters and missed runs share. */
 
@@ -36,8 +36,6 @@ export function parseTargetParameter(url: string | undefined): Result<string | u
   if (url === undefined) return ok(undefined);
   const keys = URL.canParse(url) ? parseTargetKeys(url) : null;
   return keys === null || keys.origin === 'null'
-    ? refused(
-        fieldError('validation_failed', '/target', 'must be a URL such as https://example.com or xcron://reports'),
-      )
+    ? refuseField('/target', 'must be a URL such as https://example.com or xcron://reports')
     : ok(keys.location.replace(/\/$/, ''));
 }

@@ -2,7 +2,7 @@ import compilerOf from '@fastify/ajv-compiler';
 import type { FastifySchemaCompiler } from 'fastify';
 import { isAfterSynonym } from '../../../tasks/upstream/after-synonyms.ts';
 import { VALIDATION_ERRORS_MAX } from '../limits.ts';
-import type { FieldError } from '../responses/api-error.ts';
+import { type ApiError, apiError, type FieldError, formatFieldErrors } from '../responses/api-error.ts';
 import { formatAfterHint } from './after-hint.ts';
 
 /** An error that Ajv reports for a value that does not match its schema. */
@@ -29,6 +29,11 @@ export function toFieldErrors(violations: readonly SchemaViolation[]): FieldErro
   const omitted = violations.length - reported.length;
   if (omitted > 0) reported.push({ path: '', message: `and ${omitted} more` });
   return reported;
+}
+
+export function toValidationError(violations: readonly SchemaViolation[]): ApiError {
+  const errors = toFieldErrors(violations);
+  return apiError('validation_failed', formatFieldErrors(errors), errors);
 }
 
 function toFieldError({ keyword, instancePath, params, message, parentSchema, data }: SchemaViolation): FieldError {

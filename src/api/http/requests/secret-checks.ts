@@ -9,7 +9,7 @@ import { SECRET_REFERENCE_PREFIX } from '../../../tasks/callbacks/redact-secrets
 import type { TaskChanges, TaskDraft } from '../../../tasks/decide/command.ts';
 import type { NotificationConfig } from '../../../tasks/fields/notification-field.ts';
 import type { Callback, TaskDefinition } from '../../../tasks/task.ts';
-import { type ApiError, fieldError, unavailableError } from '../responses/api-error.ts';
+import { type ApiError, invalidField, unavailableError } from '../responses/api-error.ts';
 import type { ApiContext } from '../route.ts';
 
 type OutgoingRequest = NotificationConfig & Partial<Omit<Callback, 'url'>>;
@@ -33,7 +33,7 @@ export function checkRequestSecrets(
 ): ApiError | null {
   if (!refusesSecretReferences || request == null || !hasSecretReference(request)) return null;
   const isUnchanged = stored !== undefined && isDeepStrictEqual(toComparable(request), toComparable(stored));
-  return isUnchanged ? null : fieldError('validation_failed', path, MESSAGE);
+  return isUnchanged ? null : invalidField(path, MESSAGE);
 }
 
 export const checkTaskSecrets = (

@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ok, type Result, refused } from '../../../lib/base/result.ts';
+import { ok, type Result } from '../../../lib/base/result.ts';
 import type { TaskFilter } from '../../../store/state/task-filter.ts';
 import { JOB_GROUP_CHARS_MAX } from '../../../tasks/limits.ts';
 import type { TaskState } from '../../../tasks/task.ts';
@@ -13,7 +13,7 @@ import {
   TARGET_NAME_CHARS_MAX,
   TASK_NAME_CHARS_MAX,
 } from '../limits.ts';
-import { type ApiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, refuseField } from '../responses/api-error.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from './task-draft.ts';
 import { instantSchema } from './task-schema.ts';
 
@@ -77,7 +77,7 @@ export function parseTaskFilter(fields: FilterFields, path = ''): Result<TaskFil
   );
   if (createdFromMs === null || createdToMs === null) {
     const field = createdFromMs === null ? 'created_from' : 'created_to';
-    return refused(fieldError('validation_failed', `${path}/${field}`, INVALID_INSTANT_MESSAGE));
+    return refuseField(`${path}/${field}`, INVALID_INSTANT_MESSAGE);
   }
   return ok({
     ...(state === undefined ? {} : { state: state as TaskState }),

@@ -17,7 +17,7 @@ import {
 } from '../../../tasks/variables/references.ts';
 import type { RunFacts } from '../../../tasks/variables/values.ts';
 import { getTaskTimeZone } from '../../../tasks/variables/variable-zone.ts';
-import { type ApiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, invalidField } from '../responses/api-error.ts';
 
 /** The timing fields as the request has them, without the node's defaults. */
 interface RequestedTiming {
@@ -47,18 +47,17 @@ export function checkVariables(
 ): ApiError | null {
   if (scope == null || scope === 'off') return null;
   const problem = checkReferences(callback, scope) ?? checkExpandedSize(callback, scope);
-  if (problem !== null) return fieldError('validation_failed', '/variables', problem);
+  if (problem !== null) return invalidField('/variables', problem);
   const previous = findPreviousReference(callback, scope);
   if (previous !== undefined && isOneTime(timing, before))
-    return fieldError(
-      'validation_failed',
+    return invalidField(
       '/variables',
       `has ${previous.text}, but a one-time task has no previous time: use an offset, such as \${run.time-1d}`,
     );
   const local = findLocalReference(callback, scope);
   if (local === undefined || !isOneTime(timing, before) || hasChosenUtc(timing, before)) return null;
   const message = `must be "UTC" for ${local.text}, because a one-time task has no time zone: for a local date, write the date itself`;
-  return fieldError('validation_failed', '/timezone', message);
+  return invalidField('/timezone', message);
 }
 
 /** A task that an earlier release has stored with a mistaken offset can be written again with it. */
@@ -69,7 +68,7 @@ export function checkNewOffsets(
   const problem = variables == null || variables === 'off' ? null : checkOffsets(callback, variables);
   if (problem === null || (before?.variables && problem === checkOffsets(before.callback, before.variables)))
     return null;
-  return fieldError('validation_failed', '/variables', problem);
+  return invalidField('/variables', problem);
 }
 
 /** A signed request is checked again before it is sent, and would then fail at every run. */

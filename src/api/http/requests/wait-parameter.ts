@@ -5,7 +5,7 @@ import { DURATION_PATTERN } from '../../../lib/text/duration-pattern.ts';
 import type { Consistency } from '../../../node/service/reads/dispatcher.ts';
 import type { TaskId } from '../../../tasks/task.ts';
 import { closedObject } from '../../admin/schema-builders.ts';
-import { type ApiError, apiError, fieldError } from '../responses/api-error.ts';
+import { type ApiError, apiError, invalidField } from '../responses/api-error.ts';
 import type { ApiContext, ApiRequest } from '../route.ts';
 import { CONSISTENCY_PARAMETER, parseConsistency } from './shared-parameters.ts';
 
@@ -30,7 +30,7 @@ export const waitQuerySchema = closedObject({
 
 export function parseWaitMs({ wait = '' }: ApiRequest['query']): number | ApiError {
   const waitMs = parseDuration(wait) ?? 0;
-  return waitMs > WAIT_MS_MAX ? fieldError('validation_failed', '/wait', 'must be a duration of at most 25s') : waitMs;
+  return waitMs > WAIT_MS_MAX ? invalidField('/wait', 'must be a duration of at most 25s') : waitMs;
 }
 
 interface Awaited<T> {

@@ -1,3 +1,4 @@
+import { refused } from '../../../lib/base/result.ts';
 import type { OperationOutcome, SubmitOutcome, UnavailableReason } from '../../../node/rpc/outcomes.ts';
 import type { Refusal } from '../../../tasks/decide/command.ts';
 import type { TaskId } from '../../../tasks/task.ts';
@@ -30,6 +31,13 @@ export function apiError(code: ErrorCode, detail: string, errors: readonly Field
 
 export const fieldError = (code: ErrorCode, path: string, message: string): ApiError =>
   apiError(code, path === '' ? message : `${path} ${message}`, [{ path, message }]);
+
+export const invalidField = (path: string, message: string): ApiError => fieldError('validation_failed', path, message);
+
+export const refuseField = (path: string, message: string) => refused(invalidField(path, message));
+
+export const formatFieldErrors = (errors: readonly FieldError[]): string =>
+  errors.map(({ path, message }) => (path === '' ? message : `${path} ${message}`)).join('; ');
 
 export const refusalToApiError = ({ code, reason, message, errors, taskId }: Refusal): ApiError => ({
   ...apiError(code, message, errors),

@@ -17,7 +17,13 @@ import { checkRequestSecrets } from '../../requests/secret-checks.ts';
 import { draftTask, TASK_FIELD_DEFAULTS } from '../../requests/task-draft.ts';
 import { findTask } from '../../requests/task-lookup.ts';
 import { taskCreateBodySchema } from '../../requests/task-schema.ts';
-import { type ApiError, apiError, fieldError, submitOutcomeToApiError } from '../../responses/api-error.ts';
+import {
+  type ApiError,
+  apiError,
+  fieldError,
+  refuseField,
+  submitOutcomeToApiError,
+} from '../../responses/api-error.ts';
 import { taskSchema } from '../../responses/schemas.ts';
 import { type ApiContext, defineRoute } from '../../route.ts';
 import { buildTaskResponse } from '../tasks/tasks.ts';
@@ -201,15 +207,14 @@ function selectRecipient(
   task: Task | null,
   { defaults }: ApiContext,
 ): Result<NotificationRecipient, ApiError> {
-  const invalid = (path: string, message: string) => refused(fieldError('validation_failed', path, message));
   if (url !== undefined)
     return task === null && on === undefined
       ? ok({ url, headers: headers ?? {} })
-      : invalid('/url', 'cannot be combined with "task" or "on"');
-  if ((headers ?? signature) !== undefined) return invalid('/url', 'is required with "headers" or "signature"');
-  if (task === null && on === 'success') return invalid('/task', 'is required, because only a task has on_success');
+      : refuseField('/url', 'cannot be combined with "task" or "on"');
+  if ((headers ?? signature) !== undefined) return refuseField('/url', 'is required with "headers" or "signature"');
+  if (task === null && on === 'success') return refuseField('/task', 'is required, because only a task has on_success');
   if (task !== null && (on === 'target' || on === 'problem'))
-    return invalid('/task', `must be omitted, because only a node has --on-${on}-url`);
+    return refuseField('/task', `must be omitted, because only a node has --on-${on}-url`);
   const { failureUrl = null, targetUrl = null, problemUrl = null, format = 'json' } = defaults.notifications ?? {};
   const { onFailure = { url: failureUrl, format }, onSuccess = { url: null } } = task?.definition ?? {};
   const ofNode = { target: { url: targetUrl, format }, problem: { url: problemUrl, format } };

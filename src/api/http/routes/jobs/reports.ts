@@ -6,7 +6,7 @@ import { parseBearerToken } from '../../auth/authenticate.ts';
 import {
   type ApiError,
   apiError,
-  fieldError,
+  invalidField,
   outcomeUnknownError,
   unavailableError,
 } from '../../responses/api-error.ts';
@@ -53,8 +53,7 @@ export const reportRunRoute = defineRoute({
     if (json === null) return apiError('body_missing', 'Send a JSON object as the body.');
     const { status, progress = null, message = null } = json.value as Static<typeof reportBody>;
     // A lone surrogate has no UTF-8 encoding.
-    if (message?.isWellFormed() === false)
-      return fieldError('validation_failed', '/message', 'must not contain half of a surrogate pair');
+    if (message?.isWellFormed() === false) return invalidField('/message', 'must not contain half of a surrogate pair');
     const token = parseBearerToken(headers);
     if (token === undefined) return invalidTokenError('the request has no bearer token');
     const { execution_id: id = '' } = params;

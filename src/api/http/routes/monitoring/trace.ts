@@ -1,6 +1,6 @@
 import { Type } from 'typebox';
 import { machines } from '../../../../../machines/all.ts';
-import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { ok, type Result } from '../../../../lib/base/result.ts';
 import type { StepRecord, TraceHeader, TransitionRecord } from '../../../../trace/format.ts';
 import { mergeByTime } from '../../../../trace/merge-by-time.ts';
 import type { TraceCursor, TracePage, TraceTimeRange } from '../../../../trace/trace-page.ts';
@@ -18,7 +18,7 @@ import {
 import { isCrossSiteRequest } from '../../auth/authenticate.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
 import { instantSchema } from '../../requests/task-schema.ts';
-import { type ApiError, apiError, fieldError } from '../../responses/api-error.ts';
+import { type ApiError, apiError, invalidField, refuseField } from '../../responses/api-error.ts';
 import { type BodyOf, stringifyAs } from '../../responses/checked-json.ts';
 import { type ApiRequest, defineRoute } from '../../route.ts';
 
@@ -109,8 +109,7 @@ export const clusterTraceRoute = defineRoute({
       return apiError('origin_refused', 'this request was made by a page on another site');
     const span = parseSpan(query);
     if (span !== undefined && !span.ok) return span.error;
-    if (query.run !== undefined && query.task === undefined)
-      return fieldError('validation_failed', '/run', 'requires the parameter task');
+    if (query.run !== undefined && query.task === undefined) return invalidField('/run', 'requires the parameter task');
     const filters = parseFilters(query);
     const positions = parseCursor(query.after);
     if (positions === null) return apiError('cursor_refused', 'the cursor does not belong to this operation');
@@ -179,8 +178,8 @@ function parseSpan({
   if (from === undefined && to === undefined) return undefined;
   const fromMs = from === undefined ? 0 : parseRfc3339(from);
   const untilMs = to === undefined ? Number.MAX_SAFE_INTEGER : parseRfc3339(to);
-  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
-  if (untilMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
+  if (fromMs === null) return refuseField('/from', INVALID_INSTANT_MESSAGE);
+  if (untilMs === null) return refuseField('/to', INVALID_INSTANT_MESSAGE);
   return ok({ fromMs: Math.max(0, fromMs), untilMs: Math.max(0, untilMs) });
 }
 

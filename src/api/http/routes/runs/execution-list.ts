@@ -1,5 +1,5 @@
 import { Type } from 'typebox';
-import { ok, type Result, refused } from '../../../../lib/base/result.ts';
+import { ok, type Result } from '../../../../lib/base/result.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../../../../node/service/limits.ts';
 import { originOf } from '../../../../tasks/callbacks/destination.ts';
 import type { ExecutionState } from '../../../../tasks/execution.ts';
@@ -28,7 +28,7 @@ import {
   TIME_BOUND_CHARS_MAX,
   toUtcMs,
 } from '../../requests/time-bound.ts';
-import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { type ApiError, refuseField, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { jobSummarySchema, toJobSummary } from '../../responses/job-summary.ts';
 import { EXECUTION_STATES, executionSchema, pageSchema, taskReferenceSchema } from '../../responses/schemas.ts';
@@ -107,21 +107,21 @@ export const listAllExecutionsRoute = defineRoute({
 });
 
 function parseFilter(query: ApiRequest['query'], nowMs: number): Result<ExecutionFilter, ApiError> {
-  const invalid = (name: string, message: string) => refused(fieldError('validation_failed', `/${name}`, message));
   const parseOptional = <T>(text: string | undefined, parse: (text: string) => T | null) =>
     text === undefined ? undefined : parse(text);
   const { tag, namespace, app, job, name, reason, error_type } = query;
   const states = query.state === undefined ? undefined : parseStates(query.state);
   const taskId = parseOptional(query.task_id, parseTaskId);
-  if (taskId === null) return invalid('task_id', 'must be the id of a task');
+  if (taskId === null) return refuseField('/task_id', 'must be the id of a task');
   const target = parseTargetParameter(query.target);
   if (!target.ok) return target;
   const [from, to] = [query.from, query.to].map((text) => parseOptional(text, (one) => parseTimeBound(one, nowMs)));
-  if (from === null) return invalid('from', INVALID_TIME_BOUND_MESSAGE);
-  if (to === null) return invalid('to', INVALID_TIME_BOUND_MESSAGE);
+  if (from === null) return refuseField('/from', INVALID_TIME_BOUND_MESSAGE);
+  if (to === null) return refuseField('/to', INVALID_TIME_BOUND_MESSAGE);
   const fromMs = from && toUtcMs(from);
   const toMs = to && toUtcMs(to);
-  if (fromMs !== undefined && toMs !== undefined && toMs <= fromMs) return invalid('to', 'must be later than from');
+  if (fromMs !== undefined && toMs !== undefined && toMs <= fromMs)
+    return refuseField('/to', 'must be later than from');
   const excludesNotifications = query.notifications === 'false';
   return ok({
     states,

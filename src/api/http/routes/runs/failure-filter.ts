@@ -23,7 +23,7 @@ import {
 import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from '../../requests/task-draft.ts';
 import { instantSchema } from '../../requests/task-schema.ts';
-import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { type ApiError, refuseField, unavailableError } from '../../responses/api-error.ts';
 import type { ApiRequest } from '../../route.ts';
 
 /** The filter for dead letters (permanently failed runs), shared by the list routes and the bulk retry. */
@@ -88,7 +88,7 @@ export function parseFailureFilter(filter: FailureFilter): Result<FailureFilter,
   if (target === undefined) return ok(filter);
   // All mail has one target, so a discard for one address would delete the dead letters of the others.
   if (target.startsWith(MAIL_SCHEME))
-    return refused(fieldError('validation_failed', '/target', `cannot be an address: ${MAIL_TARGET} selects all mail`));
+    return refuseField('/target', `cannot be an address: ${MAIL_TARGET} selects all mail`);
   const location = parseTargetParameter(target);
   return location.ok ? ok({ ...filter, target: `${location.value}${URL.parse(target)?.search}` }) : location;
 }
@@ -107,8 +107,8 @@ export function parseFailureRange({
   readonly to?: string;
 }): Result<FailureRange, ApiError> {
   const [fromMs, toMs] = [from, to].map((text) => (text === undefined ? undefined : parseRfc3339(text)));
-  if (fromMs === null) return refused(fieldError('validation_failed', '/from', INVALID_INSTANT_MESSAGE));
-  if (toMs === null) return refused(fieldError('validation_failed', '/to', INVALID_INSTANT_MESSAGE));
+  if (fromMs === null) return refuseField('/from', INVALID_INSTANT_MESSAGE);
+  if (toMs === null) return refuseField('/to', INVALID_INSTANT_MESSAGE);
   const below = toMs === undefined ? null : { endedAtMs: toMs, taskId: '1' as TaskId, run: 0 };
   return ok({ fromMs: fromMs ?? 0, below });
 }

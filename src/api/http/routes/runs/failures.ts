@@ -19,7 +19,7 @@ import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/precondition
 import { NON_EMPTY_FILTER, parseConsistency } from '../../requests/shared-parameters.ts';
 import { findTaskId } from '../../requests/task-lookup.ts';
 import { emptyBodySchema } from '../../requests/task-schema.ts';
-import { apiError, fieldError, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
+import { apiError, invalidField, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { toJobSummary } from '../../responses/job-summary.ts';
 import { toProblemJson } from '../../responses/problem-json.ts';
@@ -264,7 +264,7 @@ function createBulkHandler(type: RunCommandType) {
     const { filter, limit = BULK_TASKS_MAX, cursor = null, dry_run: isDryRun = false } = body;
     const { all = false, ...criteria } = filter;
     if (Object.keys(criteria).length === 0 && !all)
-      return fieldError('validation_failed', '/filter', 'must select runs, or be {"all": true}');
+      return invalidField('/filter', 'must select runs, or be {"all": true}');
     const parsed = parseFailureFilter(filter);
     if (!parsed.ok) return parsed.error;
     const taskFilter = { ...parsed.value, ...toNameFilter(filter) };

@@ -27,7 +27,7 @@ import {
   TIME_BOUND_CHARS_MAX,
   toUtcMs,
 } from '../../requests/time-bound.ts';
-import { fieldError, unavailableError } from '../../responses/api-error.ts';
+import { invalidField, unavailableError } from '../../responses/api-error.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
 import { missedRunsSchema, pageSchema } from '../../responses/schemas.ts';
 import { toTaskReference, toTimestamp } from '../../responses/task-json.ts';
@@ -70,9 +70,9 @@ export const listMissedRoute = defineRoute({
     const target = parseTargetParameter(query.target);
     if (!target.ok) return target.error;
     const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
-    if (since === null) return fieldError('validation_failed', '/since', INVALID_TIME_BOUND_MESSAGE);
+    if (since === null) return invalidField('/since', INVALID_TIME_BOUND_MESSAGE);
     const until = query.until === undefined ? undefined : parseTimeBound(query.until, clock.nowMs());
-    if (until === null) return fieldError('validation_failed', '/until', INVALID_TIME_BOUND_MESSAGE);
+    if (until === null) return invalidField('/until', INVALID_TIME_BOUND_MESSAGE);
     const end = until === undefined ? null : { atMs: toUtcMs(until), taskId: '1' as TaskId, fromMs: 0 };
     const after = page.value.after ?? end;
     const read = await node.read(

@@ -37,7 +37,7 @@ import {
 import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../../requests/report-period.ts';
 import { parseConsistency } from '../../requests/shared-parameters.ts';
 import { parseTaskFilter, TASK_KIND_PARAMETERS } from '../../requests/task-filter-parameters.ts';
-import { backpressureError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { backpressureError, invalidField, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse, stringifyAs } from '../../responses/checked-json.ts';
 import { RawJson } from '../../responses/raw-json.ts';
 import { pageSchema, taskReferenceSchema } from '../../responses/schemas.ts';
@@ -139,11 +139,11 @@ export const occurrenceReportRoute = defineRoute({
     const period = parseReportPeriod(query, nowMs);
     if (!period.ok) return period.error;
     const onlyId = query.task_id === undefined ? undefined : parseTaskId(query.task_id);
-    if (onlyId === null) return fieldError('validation_failed', '/task_id', 'must be the id of a task');
+    if (onlyId === null) return invalidField('/task_id', 'must be the id of a task');
     if (onlyId !== undefined && (query.key ?? query.tag ?? query.cursor) !== undefined)
-      return fieldError('validation_failed', '/task_id', 'cannot be combined with key, tag or cursor');
+      return invalidField('/task_id', 'cannot be combined with key, tag or cursor');
     if (onlyId !== undefined && (query.recurring ?? query.one_time_jobs) !== undefined)
-      return fieldError('validation_failed', '/task_id', 'cannot be combined with recurring or one_time_jobs');
+      return invalidField('/task_id', 'cannot be combined with recurring or one_time_jobs');
     const serialize = (occurrences: TaskOccurrences) => {
       const zoned = period.value(getScheduleTimeZone(occurrences.task.definition.schedule) ?? defaults.timezone);
       return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };

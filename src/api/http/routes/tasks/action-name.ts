@@ -3,7 +3,7 @@ import { getFilteredName, type NameFilter } from '../../../../tasks/jobs/name-fi
 import { NOTIFICATION_TAG } from '../../../../tasks/notifications/notification-tag.ts';
 import { optionalText } from '../../../admin/schema-builders.ts';
 import { TASK_NAME_CHARS_MAX } from '../../limits.ts';
-import { type ApiError, fieldError, unavailableError } from '../../responses/api-error.ts';
+import { type ApiError, invalidField, unavailableError } from '../../responses/api-error.ts';
 
 /** A list matches a part of a name, but an action on `mail` must spare `mail-digest`. */
 
@@ -37,5 +37,5 @@ export async function refusePartialName(
   if (!parts.ok) return unavailableError(parts.reason, parts.retryAfterMs);
   const names = new Set(parts.value.map(({ definition }) => JSON.stringify(getFilteredName(definition))));
   const message = `is only a part of ${[...names].join(', ')}. Give a whole name, or select the tasks by a tag`;
-  return names.size === 0 ? null : fieldError('validation_failed', '/filter/name', message);
+  return names.size === 0 ? null : invalidField('/filter/name', message);
 }

@@ -4,7 +4,7 @@ import type { TaskDraft } from '../../../../tasks/decide/command.ts';
 import { parseDraftSchedule } from '../../../../tasks/decide/decide.ts';
 import type { JsonBody } from '../../requests/json-body.ts';
 import { originalApiCreateBodySchema } from '../../requests/task-schema.ts';
-import { type ApiError, fieldError } from '../../responses/api-error.ts';
+import { type ApiError, invalidField } from '../../responses/api-error.ts';
 import type { ApiContext } from '../../route.ts';
 
 /** The likely mistakes in a createTask request. Only those that would send something else are refused. */
@@ -25,16 +25,12 @@ export function checkOriginalRequest(json: JsonBody, draft: TaskDraft, context: 
   const [unknown] = json.unknownCallbackFields ?? [];
   if (unknown !== undefined && (draft.callback.body ?? 'null') === 'null') {
     const message = `is missing, and ${formatCallbackField(unknown)} would not be sent: ${suggestPlace(unknown)}`;
-    return fieldError('validation_failed', '/callback/body', message);
+    return invalidField('/callback/body', message);
   }
   // The original server expected type 1 for a timestamp too, so only type 2 can contradict its schedule.
   const asksForOneRun = Number((json.value as { readonly type: unknown }).type) === 2;
   if (!asksForOneRun || draft.maxRuns === 1 || parseRecurringSchedule(draft, context) === null) return null;
-  return fieldError(
-    'validation_failed',
-    '/type',
-    'is 2, for one run, but format repeats: send a Unix timestamp, or type 1',
-  );
+  return invalidField('/type', 'is 2, for one run, but format repeats: send a Unix timestamp, or type 1');
 }
 
 /** Returns null for one instant, and for an invalid schedule, which the leader reports. */
