@@ -60,12 +60,14 @@ export const buildPageQuerySchema = (
     ...filters,
   });
 
-/** Parses `limit` and `cursor`. `after` is null for the first page. */
+/** The parsed `limit` and `cursor`. `after` is null for the first page. */
+export type PageQuery<Position> = { readonly limit: number; readonly after: Position | null };
+
 export function parsePageQuery<Position>(
   query: Query,
   limits: PageLimits,
   decode: (cursor: string) => Position | null,
-): Result<{ readonly limit: number; readonly after: Position | null }, ApiError> {
+): Result<PageQuery<Position>, ApiError> {
   const limit = Number(query.limit ?? limits.defaultSize);
   if (query.cursor === undefined) return ok({ limit, after: null });
   const after = decode(query.cursor);
@@ -141,34 +143,26 @@ export function decodeExecutionListCursor(cursor: string): ExecutionPosition | n
 export const encodeDeadLetterCursor = ({ endedAtMs, taskId, run }: DeadLetter): string =>
   encodeCursor('letters', `${endedAtMs}-${taskId}-${run}`);
 
-export function decodeDeadLetterCursor(cursor: string): DeadLetter | null {
-  const position = decodePosition('letters', cursor);
-  return position === null ? null : { endedAtMs: position.atMs, taskId: position.taskId, run: position.number };
-}
+export const decodeDeadLetterCursor = (cursor: string): DeadLetter | null =>
+  decodePosition('letters', cursor, (endedAtMs, taskId, run) => ({ endedAtMs, taskId, run }));
 
 export const encodeMissedRunsCursor = ({ atMs, taskId, fromMs }: MissedRunsCursor): string =>
   encodeCursor('missed', `${atMs}-${taskId}-${fromMs}`);
 
-export function decodeMissedRunsCursor(cursor: string): MissedRunsCursor | null {
-  const position = decodePosition('missed', cursor);
-  return position === null ? null : { atMs: position.atMs, taskId: position.taskId, fromMs: position.number };
-}
+export const decodeMissedRunsCursor = (cursor: string): MissedRunsCursor | null =>
+  decodePosition('missed', cursor, (atMs, taskId, fromMs) => ({ atMs, taskId, fromMs }));
 
 export const encodeDueCursor = ({ dueAtMs, taskId, run }: DuePosition): string =>
   encodeCursor('next', `${dueAtMs}-${taskId}-${run + 1}`);
 
-export function decodeDueCursor(cursor: string): DuePosition | null {
-  const position = decodePosition('next', cursor);
-  return position === null ? null : { dueAtMs: position.atMs, taskId: position.taskId, run: position.number - 1 };
-}
+export const decodeDueCursor = (cursor: string): DuePosition | null =>
+  decodePosition('next', cursor, (dueAtMs, taskId, number) => ({ dueAtMs, taskId, run: number - 1 }));
 
 export const encodeFailingTaskCursor = ({ sinceMs, taskId }: FailingTask): string =>
   encodeCursor('failing', `${sinceMs}-${taskId}-1`);
 
-export function decodeFailingTaskCursor(cursor: string): FailingTask | null {
-  const position = decodePosition('failing', cursor);
-  return position === null ? null : { sinceMs: position.atMs, taskId: position.taskId };
-}
+export const decodeFailingTaskCursor = (cursor: string): FailingTask | null =>
+  decodePosition('failing', cursor, (sinceMs, taskId) => ({ sinceMs, taskId }));
 
 /** The position in a report. `nowMs` is the time of the first page, so that all pages cover the same period. */
 interface ReportPosition {
@@ -179,16 +173,14 @@ interface ReportPosition {
 export const encodeReportCursor = ({ nowMs, taskId }: ReportPosition): string =>
   encodeCursor('report', `${nowMs}-${taskId}-1`);
 
-export function decodeReportCursor(cursor: string): ReportPosition | null {
-  const position = decodePosition('report', cursor);
-  return position === null ? null : { nowMs: position.atMs, taskId: position.taskId };
-}
+export const decodeReportCursor = (cursor: string): ReportPosition | null =>
+  decodePosition('report', cursor, (nowMs, taskId) => ({ nowMs, taskId }));
 
 /** Decodes a cursor made of a time, a task ID and a number that distinguishes the task's entries at that time. */
-function decodePosition(kind: ListKind, cursor: string): { atMs: number; taskId: TaskId; number: number } | null {
+function decodePosition<T>(kind: ListKind, cursor: string, build: (atMs: number, taskId: TaskId, number: number) => T) {
   const [at = '', id = '', count = '', ...more] = decodeCursor(kind, cursor)?.split('-') ?? [];
   const atMs = parsePositiveInteger(at);
   const taskId = parseTaskId(id);
   const number = parsePositiveInteger(count);
-  return atMs === null || taskId === null || number === null || more.length > 0 ? null : { atMs, taskId, number };
+  return atMs === null || taskId === null || number === null || more.length > 0 ? null : build(atMs, taskId, number);
 }

@@ -5,6 +5,7 @@ import type { RequestConditions, TaskVersion } from '../../../tasks/decide/comma
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { type ApiError, apiError } from '../responses/api-error.ts';
 import type { ApiResponse, HeaderParameter } from '../route.ts';
+import { emptyBodySchema } from './task-schema.ts';
 
 /** Conditional requests: If-Match and If-None-Match (RFC 9110, section 13.1). */
 
@@ -16,6 +17,9 @@ export const IF_MATCH_HEADER: HeaderParameter = {
     'Optional. The ETag that you received with the task. The change is refused if the task has changed since then.',
   form: ETAG_LIST_FORMAT,
 };
+
+/** The request of an action on a task that takes no input other than a precondition. */
+export const CONDITIONAL_ACTION = { body: emptyBodySchema, bodyOptional: true, headers: [IF_MATCH_HEADER] } as const;
 
 export const IF_NONE_MATCH_HEADER: HeaderParameter = {
   name: 'If-None-Match',

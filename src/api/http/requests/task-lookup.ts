@@ -1,3 +1,4 @@
+import type { ReadOutcome } from '../../../node/rpc/outcomes.ts';
 import type { Consistency, Reader } from '../../../node/service/reads/dispatcher.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
 import { describeTaskName, parseTaskName, type TaskName } from '../../../tasks/task-name.ts';
@@ -19,33 +20,24 @@ export const taskNotFoundError = (name: TaskName | null): ApiError =>
 export const findTask = (request: ApiRequest, node: Reader, consistency?: Consistency): Promise<Task | ApiError> =>
   findTaskByName(parseTaskPathParameter(request), node, consistency);
 
-export async function findTaskByName(
+async function findByName<T>(
   name: TaskName | null,
-  node: Reader,
-  consistency?: Consistency,
-): Promise<Task | ApiError> {
+  readByName: (name: TaskName) => Promise<ReadOutcome<T | undefined>>,
+): Promise<T | ApiError> {
   if (name === null) return taskNotFoundError(name);
-  const read = await node.read('task', name, { consistency });
+  const read = await readByName(name);
   if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
   return read.value ?? taskNotFoundError(name);
 }
 
-export const findTaskSummary = (
-  request: ApiRequest,
-  node: Reader,
-  consistency?: Consistency,
-): Promise<TaskSummary | ApiError> => findSummaryByName(parseTaskPathParameter(request), node, consistency);
+export const findTaskByName = (name: TaskName | null, node: Reader, consistency?: Consistency) =>
+  findByName<Task>(name, (one) => node.read('task', one, { consistency }));
 
-async function findSummaryByName(
-  name: TaskName | null,
-  node: Reader,
-  consistency?: Consistency,
-): Promise<TaskSummary | ApiError> {
-  if (name === null) return taskNotFoundError(name);
-  const read = await node.read('taskSummary', name, { consistency });
-  if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-  return read.value ?? taskNotFoundError(name);
-}
+const findSummaryByName = (name: TaskName | null, node: Reader, consistency?: Consistency) =>
+  findByName<TaskSummary>(name, (one) => node.read('taskSummary', one, { consistency }));
+
+export const findTaskSummary = (request: ApiRequest, node: Reader, consistency?: Consistency) =>
+  findSummaryByName(parseTaskPathParameter(request), node, consistency);
 
 export const findTaskId = (request: ApiRequest, node: Reader, consistency?: Consistency): Promise<TaskId | ApiError> =>
   resolveTaskId(parseTaskPathParameter(request), node, consistency);

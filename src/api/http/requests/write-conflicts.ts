@@ -3,6 +3,9 @@ import { UPDATE_ATTEMPTS_MAX } from '../limits.ts';
 import { type ApiError, apiError, submitOutcomeToApiError } from '../responses/api-error.ts';
 import type { ApiResponse } from '../route.ts';
 
+/** The errors of a conditional write that uses `retryOnConflict`. */
+export const CONFLICT_ERRORS = ['version_mismatch', 'if_match_refused', 'update_contended', 'outcome_unknown'] as const;
+
 /** Optimistic concurrency: `readAndWrite` is repeated while the task changes between its read and its write. */
 export async function retryOnConflict<Body>(
   readAndWrite: (attempt: number) => Promise<ApiResponse<Body> | ApiError | 'conflict'>,

@@ -3,11 +3,10 @@ import { formatAttemptKey } from '../../../../node/delivery/in-flight-attempts.t
 import { hasOpenAttempt } from '../../../../tasks/execution.ts';
 import type { ActorContext, MemberActors } from '../../../../trace/actor-snapshot.ts';
 import { enumSchema, nullable, timestampSchema } from '../../../admin/schema-builders.ts';
-import { findTaskId } from '../../requests/task-lookup.ts';
-import { apiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { toTimestamp } from '../../responses/task-json.ts';
 import { defineRoute } from '../../route.ts';
+import { findRequestedRun } from '../runs/executions.ts';
 
 /** Routes for the state machine actors that exist only in the memory of a node. */
 
@@ -76,8 +75,6 @@ const listNodeActors = defineRoute({
   },
 });
 
-const UNKNOWN_RUN = apiError('execution_not_found', 'this task has no run with the number in the path');
-
 const readAttemptActor = defineRoute({
   id: 'readAttemptActor',
   method: 'GET',
@@ -89,21 +86,15 @@ const readAttemptActor = defineRoute({
     schema: memberListSchema,
   },
   errors: ['execution_not_found'],
-  async handle(request, { node }) {
-    const taskId = await findTaskId(request, node, 'stale');
-    if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? UNKNOWN_RUN : taskId;
-    if (!/^[1-9][0-9]{0,14}$/.test(request.params.run ?? '')) return UNKNOWN_RUN;
-    const read = await node.read('execution', { taskId, run: Number(request.params.run) }, { consistency: 'stale' });
-    if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
-    const execution = read.value;
-    if (execution === undefined) return UNKNOWN_RUN;
+  async handle(request, context) {
+    const execution = await findRequestedRun(request, context, 'stale');
+    if ('failed' in execution) return execution;
     const attempt = hasOpenAttempt(execution) ? execution.attempts.at(-1) : undefined;
     if (attempt === undefined) return jsonResponse(memberListSchema, { items: [] });
-    const key = formatAttemptKey({ taskId, run: execution.run, attempt: attempt.number });
-    const items = [
-      toMemberJson(attempt.nodeId, await node.view('actors', { nodeId: attempt.nodeId, attemptKey: key })),
-    ];
-    return jsonResponse(memberListSchema, { items });
+    const { nodeId } = attempt;
+    const attemptKey = formatAttemptKey({ taskId: execution.taskId, run: execution.run, attempt: attempt.number });
+    const actors = await context.node.view('actors', { nodeId, attemptKey });
+    return jsonResponse(memberListSchema, { items: [toMemberJson(nodeId, actors)] });
   },
 });
 

@@ -122,15 +122,9 @@ export const clusterTraceRoute = defineRoute({
     );
     const nodes = nodeIds.map((nodeId, at): MemberJson => {
       const page = pages[at] ?? null;
+      const member = { node_id: nodeId, answered: page !== null, skipped: page?.skipped ?? 0, restarted: false };
       // Historical records are numbered separately, so they do not advance the cursor.
-      if (span !== undefined)
-        return {
-          node_id: nodeId,
-          answered: page !== null,
-          skipped: page?.skipped ?? 0,
-          restarted: false,
-          ...toOptionalFields(page),
-        };
+      if (span !== undefined) return { ...member, ...toOptionalFields(page) };
       const before = positions.get(nodeId);
       const restarted = page !== null && before !== undefined && before.epoch !== page.epoch;
       if (page !== null) {
@@ -139,8 +133,8 @@ export const clusterTraceRoute = defineRoute({
         positions.set(nodeId, { epoch: page.epoch, line });
       }
       // In the first response, omitted older records are not reported as skipped.
-      const skipped = before === undefined ? 0 : (page?.skipped ?? 0);
-      return { node_id: nodeId, answered: page !== null, skipped, restarted, ...toOptionalFields(page) };
+      const skipped = before === undefined ? 0 : member.skipped;
+      return { ...member, skipped, restarted, ...toOptionalFields(page) };
     });
     const items = mergeByTime(pages.map((page) => page?.lines ?? []));
     const header = createTraceHeader(node, nodeIds);
@@ -168,13 +162,7 @@ function parseFilters({ task, run, target, machine, heartbeats }: ApiRequest['qu
   return Object.keys(filters).length === 0 ? undefined : filters;
 }
 
-function parseSpan({
-  from,
-  to,
-}: {
-  readonly from?: string;
-  readonly to?: string;
-}): Result<TraceTimeRange, ApiError> | undefined {
+function parseSpan({ from, to }: ApiRequest['query']): Result<TraceTimeRange, ApiError> | undefined {
   if (from === undefined && to === undefined) return undefined;
   const fromMs = from === undefined ? 0 : parseRfc3339(from);
   const untilMs = to === undefined ? Number.MAX_SAFE_INTEGER : parseRfc3339(to);

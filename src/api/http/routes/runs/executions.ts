@@ -14,10 +14,9 @@ import {
   encodeExecutionCursor,
   parsePageQuery,
 } from '../../requests/pagination.ts';
-import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/preconditions.ts';
+import { CONDITIONAL_ACTION, parsePreconditions } from '../../requests/preconditions.ts';
 import { consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
 import { findTaskId, findTaskSummary, requestedTaskNotFoundError } from '../../requests/task-lookup.ts';
-import { emptyBodySchema } from '../../requests/task-schema.ts';
 import { waitQuerySchema, waitUntilFinished } from '../../requests/wait-parameter.ts';
 import {
   type ApiError,
@@ -78,12 +77,8 @@ const readExecution = defineRoute({
   success: { status: 200, description: 'The run.', schema: executionSchema },
   errors: ['execution_not_found'],
   async handle(request, context) {
-    const consistency = parseConsistency(request.query);
-    const taskId = await findTaskId(request, context.node, consistency);
-    const run = parseRunNumber(request);
-    if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? UNKNOWN_RUN : taskId;
-    if (run === null) return UNKNOWN_RUN;
-    return buildExecutionResponse(await findRun(context, taskId, run, consistency), request, context);
+    const found = await findRequestedRun(request, context, parseConsistency(request.query));
+    return buildExecutionResponse(found, request, context);
   },
 });
 
@@ -106,9 +101,7 @@ const cancelExecution = defineRoute({
   method: 'POST',
   path: '/v1/tasks/{task_id}/executions/{run}/cancel',
   summary: 'Cancel one unfinished run; the schedule of its task continues',
-  body: emptyBodySchema,
-  bodyOptional: true,
-  headers: [IF_MATCH_HEADER],
+  ...CONDITIONAL_ACTION,
   success: { status: 200, description: 'The cancelled run. It is not retried.', schema: executionSchema },
   errors: [
     'task_not_found',
@@ -138,7 +131,7 @@ const cancelExecution = defineRoute({
   },
 });
 
-const parseRunNumber = ({ params: { run = '' } }: ApiRequest): number | null =>
+export const parseRunNumber = ({ params: { run = '' } }: ApiRequest): number | null =>
   /^[1-9][0-9]{0,14}$/.test(run) ? Number(run) : null;
 
 const UNKNOWN_RUN = apiError('execution_not_found', 'this task has no run with the number in the path');
@@ -146,6 +139,13 @@ const UNKNOWN_ID = apiError(
   'execution_not_found',
   `none of the newest ${EXECUTION_ID_SCAN_MAX} runs of a task has this id`,
 );
+
+export async function findRequestedRun(request: ApiRequest, context: ApiContext, consistency: Consistency) {
+  const taskId = await findTaskId(request, context.node, consistency);
+  if (typeof taskId !== 'string') return taskId.code === 'task_not_found' ? UNKNOWN_RUN : taskId;
+  const run = parseRunNumber(request);
+  return run === null ? UNKNOWN_RUN : findRun(context, taskId, run, consistency);
+}
 
 async function findRun(
   { node }: ApiContext,

@@ -99,13 +99,7 @@ interface FailureRange {
   readonly below: DeadLetter | null;
 }
 
-export function parseFailureRange({
-  from,
-  to,
-}: {
-  readonly from?: string;
-  readonly to?: string;
-}): Result<FailureRange, ApiError> {
+export function parseFailureRange({ from, to }: FailureFilter): Result<FailureRange, ApiError> {
   const [fromMs, toMs] = [from, to].map((text) => (text === undefined ? undefined : parseRfc3339(text)));
   if (fromMs === null) return refuseField('/from', INVALID_INSTANT_MESSAGE);
   if (toMs === null) return refuseField('/to', INVALID_INSTANT_MESSAGE);

@@ -15,10 +15,9 @@ import {
   encodeDeadLetterCursor,
   parsePageQuery,
 } from '../../requests/pagination.ts';
-import { IF_MATCH_HEADER, parsePreconditions } from '../../requests/preconditions.ts';
+import { CONDITIONAL_ACTION, parsePreconditions } from '../../requests/preconditions.ts';
 import { NON_EMPTY_FILTER, parseConsistency } from '../../requests/shared-parameters.ts';
 import { findTaskId } from '../../requests/task-lookup.ts';
-import { emptyBodySchema } from '../../requests/task-schema.ts';
 import { apiError, invalidField, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { toJobSummary } from '../../responses/job-summary.ts';
@@ -39,6 +38,7 @@ import {
   taskProblemSchema,
 } from '../tasks/bulk-refusals.ts';
 import { buildTaskResponse } from '../tasks/tasks.ts';
+import { parseRunNumber } from './executions.ts';
 import { failureCausesRoute } from './failure-causes.ts';
 import {
   FAILURE_FILTER_PARAMETERS,
@@ -50,8 +50,6 @@ import {
 import { toRunWithTaskJson } from './overview.ts';
 
 /** Routes for failures across all tasks: dead letters and their retries. */
-
-/** Lists the permanently failed executions of all tasks. */
 
 const listDeadLetters = defineRoute({
   id: 'listDeadLetters',
@@ -109,13 +107,10 @@ const listFailureGroups = defineRoute({
     const groups = new Map<string, FailureGroup>();
     const next = await scanFailures(node, request, (failure, task, limit) => {
       const key = `${failure.taskId} ${formatFailureReason(failure)} ${failure.errorType ?? ''}`;
-      const existing = groups.get(key);
-      if (existing === undefined && groups.size === limit) return false;
-      if (existing === undefined) groups.set(key, { task, newest: failure, count: 1, firstAtMs: failure.endedAtMs });
-      else {
-        existing.count += 1;
-        existing.firstAtMs = failure.endedAtMs;
-      }
+      if (!groups.has(key) && groups.size === limit) return false;
+      const group = groups.getOrInsert(key, { task, newest: failure, count: 0, firstAtMs: failure.endedAtMs });
+      group.count += 1;
+      group.firstAtMs = failure.endedAtMs;
       return true;
     });
     if (!next.ok) return next.error;
@@ -150,9 +145,7 @@ const retryRun = defineRoute({
   method: 'POST',
   path: '/v1/tasks/{task_id}/executions/{run}/retry',
   summary: 'Retry a run that has permanently failed, or that is waiting for its next attempt or for its target',
-  body: emptyBodySchema,
-  bodyOptional: true,
-  headers: [IF_MATCH_HEADER],
+  ...CONDITIONAL_ACTION,
   success: {
     status: 202,
     description: 'The next attempt starts immediately. The response is the current task.',
@@ -191,9 +184,9 @@ function createRunHandler(type: RunCommandType, status: 200 | 202) {
     if (!conditions.ok) return conditions.error;
     const taskId = await findTaskId(request, node);
     if (typeof taskId !== 'string') return taskId;
-    const { run = '' } = request.params;
-    if (!/^[1-9][0-9]{0,14}$/.test(run)) return apiError('run_not_failed', 'the task has no run with this number');
-    const outcome = await node.submit({ type, taskId, run: Number(run), version: conditions.value }, requestContext);
+    const run = parseRunNumber(request);
+    if (run === null) return apiError('run_not_failed', 'the task has no run with this number');
+    const outcome = await node.submit({ type, taskId, run, version: conditions.value }, requestContext);
     return outcome.outcome === 'committed'
       ? buildTaskResponse(node, outcome.task, status)
       : submitOutcomeToApiError(outcome);
