@@ -33,7 +33,7 @@ const DOMAIN_SCHEMAS: Readonly<Record<string, TSchema>> = {
   TaskPage: taskPageSchema,
   Execution: executionSchema,
   ExecutionPage: pageSchema(executionSchema),
-  Attempt: getItemSchema(executionSchema.properties.attempts),
+  Attempt: executionSchema.properties.attempts.items,
   Wait: waitSchema,
   JobView: jobViewSchema,
   CreateTask: taskCreateBodySchema,
@@ -98,10 +98,6 @@ export function buildNamedSchemas(routes: readonly ApiRoute[]): NamedSchemas {
     schemas: Object.fromEntries([...schemas].map(([name, schema]) => [name, replaceWithRefs(schema, true)])),
     replaceWithRefs: (value) => replaceWithRefs(value),
   };
-}
-
-function getItemSchema(list: TSchema): TSchema {
-  return (list as TSchema & { readonly items: TSchema }).items;
 }
 
 const hasFields = (schema: TSchema): boolean =>

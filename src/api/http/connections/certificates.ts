@@ -108,21 +108,9 @@ interface CertificateWatcherOptions {
   readonly onRejected: (reason: string) => void;
 }
 
-interface CertificateWatcher {
-  readonly current: Certificate;
-  /** Starts polling the files for changes. */
-  start(): void;
-  stop(): void;
-}
-
-export function watchCertificate({
-  initial,
-  advertisedHost,
-  checkRenewal,
-  clock,
-  onRenewed,
-  onRejected,
-}: CertificateWatcherOptions): CertificateWatcher {
+/** Polls the files for changes between `start` and `stop`. */
+export function watchCertificate(options: CertificateWatcherOptions) {
+  const { initial, advertisedHost, checkRenewal, clock, onRenewed, onRejected } = options;
   const { files } = initial;
   const readRenewal = (): Result<Certificate, string> => {
     const read = readCertificate(files);
