@@ -38,6 +38,8 @@ const NS_PER_MS = 1_000_000;
 export const maxMessageBodyBytes = ({ info }: NatsConnection): number =>
   (info?.max_payload ?? Number.POSITIVE_INFINITY) - HEADER_BYTES_MAX;
 
+const identifyEndpoint = ({ name, subject, queue }: MicroEndpoint) => ({ name, subject, queue_group: queue });
+
 /** Returns the subscriptions that a node needs to serve this service: the discovery subjects and the endpoints. */
 export function createServiceSubscriptions(
   { endpoints, data, ...service }: MicroService,
@@ -60,29 +62,20 @@ export function createServiceSubscriptions(
     INFO: () => ({
       ...identity,
       description,
-      endpoints: endpoints.map(({ name, subject, queue, metadata }) => ({
-        name,
-        subject,
-        queue_group: queue,
-        metadata,
-      })),
+      endpoints: endpoints.map((endpoint) => ({ ...identifyEndpoint(endpoint), metadata: endpoint.metadata })),
     }),
     STATS: () => ({
       ...identity,
       started,
-      endpoints: endpointStats.map(
-        ({ endpoint: { name, subject, queue }, requests, errors, lastError, processingMs }) => ({
-          name,
-          subject,
-          queue_group: queue,
-          num_requests: requests,
-          num_errors: errors,
-          last_error: lastError,
-          processing_time: Math.round(processingMs * NS_PER_MS),
-          average_processing_time: requests === 0 ? 0 : Math.round((processingMs * NS_PER_MS) / requests),
-          data: data(),
-        }),
-      ),
+      endpoints: endpointStats.map(({ endpoint, requests, errors, lastError, processingMs }) => ({
+        ...identifyEndpoint(endpoint),
+        num_requests: requests,
+        num_errors: errors,
+        last_error: lastError,
+        processing_time: Math.round(processingMs * NS_PER_MS),
+        average_processing_time: requests === 0 ? 0 : Math.round((processingMs * NS_PER_MS) / requests),
+        data: data(),
+      })),
     }),
   };
 

@@ -1,11 +1,11 @@
 import { headers, type NatsConnection } from 'nats';
-import type { Clock, Timer } from '../../lib/base/clock.ts';
-import type { SchedulerNode } from '../../node/api.ts';
-import { type NatsConnectionConfig, ReconnectingConnection } from '../../node/cluster/nats-connection.ts';
+import type { Timer } from '../../lib/base/clock.ts';
+import { ReconnectingConnection } from '../../node/cluster/nats-connection.ts';
 import type { FeedEvent } from '../../node/observability/events/feed-event.ts';
 import type { EventSubscriber, EventSubscription } from '../../node/observability/events/subscription.ts';
 import { NATS_RETRY_MS, UNFLUSHED_EVENT_BYTES_MAX } from './limits.ts';
 import { maxMessageBodyBytes } from './micro-service.ts';
+import type { NatsClientOptions, NatsService } from './nats-service.ts';
 import { eventSubject } from './subjects.ts';
 
 /**
@@ -15,12 +15,7 @@ import { eventSubject } from './subjects.ts';
  * backpressure when the servers read slowly.
  */
 
-export interface NatsEventPublisherOptions {
-  readonly access: NatsConnectionConfig;
-  readonly cluster: string;
-  readonly nodeId: string;
-  readonly node: SchedulerNode;
-  readonly clock: Clock;
+interface NatsEventPublisherOptions extends NatsClientOptions {
   readonly events: {
     connected(): void;
     /** Events cannot be published at the moment. The publisher keeps retrying. */
@@ -30,11 +25,7 @@ export interface NatsEventPublisherOptions {
   };
 }
 
-export interface NatsEventPublisher {
-  close(): Promise<void>;
-}
-
-export function startEventPublisher(options: NatsEventPublisherOptions): NatsEventPublisher {
+export function startEventPublisher(options: NatsEventPublisherOptions): NatsService {
   const { access, cluster, nodeId, node, clock, events } = options;
   let connection: NatsConnection | null = null;
   let subscription: EventSubscription | null = null;

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { Compile, type Validator } from 'typebox/compile';
+import type { TLocalizedValidationError } from 'typebox/error';
 import { isRecord } from '../../lib/base/is-record.ts';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { CommandId } from '../../tasks/decide/command.ts';
@@ -64,13 +65,8 @@ function buildCommandId({ name }: AdminOperation, requestId: string, input: Admi
 }
 
 /** Formats a schema violation. For an unknown field, the validation library only reports "schema is false". */
-const formatValidationError = ({
-  instancePath,
-  message,
-}: {
-  readonly instancePath: string;
-  readonly message: string;
-}): string => `${instancePath || '/'} ${message === 'schema is false' ? 'is an unknown field' : message}`;
+const formatValidationError = ({ instancePath, message }: TLocalizedValidationError): string =>
+  `${instancePath || '/'} ${message === 'schema is false' ? 'is an unknown field' : message}`;
 
 const isRequestId = (value: unknown): value is string =>
   typeof value === 'string' && value.length <= REQUEST_ID_CHARS_MAX && /^[\x21-\x7e]+$/.test(value);
@@ -79,11 +75,6 @@ export function serializeAdminResponse(nodeId: string, outcome: AdminOutcome): s
   const envelope = { v: PROTOCOL_VERSION, node_id: nodeId, ok: outcome.ok };
   if (outcome.ok) return JSON.stringify({ ...envelope, result: outcome.result });
   const { code, detail, retryAfterMs, taskId } = outcome.error;
-  const error = {
-    code,
-    detail,
-    ...(retryAfterMs === undefined ? {} : { retry_after_ms: retryAfterMs }),
-    ...(taskId == null ? {} : { task_id: taskId }),
-  };
+  const error = { code, detail, retry_after_ms: retryAfterMs, task_id: taskId ?? undefined };
   return JSON.stringify({ ...envelope, error });
 }

@@ -31,15 +31,19 @@ import { anyNodeSubject, broadcastSubject, singleNodeSubject } from './subjects.
  * other, and it reconnects indefinitely. In single-node mode, the operations also work without NATS.
  */
 
-export interface NatsServiceOptions {
+/** What each NATS client of a node's API needs. */
+export interface NatsClientOptions {
   readonly access: NatsConnectionConfig;
   readonly cluster: string;
   readonly nodeId: string;
-  readonly version: string;
   readonly node: SchedulerNode;
+  readonly clock: Clock;
+}
+
+export interface NatsServiceOptions extends NatsClientOptions {
+  readonly version: string;
   readonly host: HostProcessControls;
   readonly rules: AdminContext['rules'];
-  readonly clock: Clock;
   /** False if any client of the NATS servers could send requests. Only the read operations are then exposed. */
   readonly allowsWrites: boolean;
   /** Maps an error code to its HTTP status, which is sent in a header of the error response. */
@@ -60,14 +64,10 @@ export interface NatsService {
 }
 
 const SERVICE_NAME = 'xcron';
-const STALE_CHANGE: AdminOutcome = {
-  ok: false,
-  error: {
-    code: 'overloaded',
-    detail: `the request may have waited over ${NATS_CHANGE_AGE_MS_MAX / 1_000} seconds for this node, so nothing was done`,
-    retryAfterMs: OVERLOADED_RETRY_MS,
-  },
-};
+const overloaded = (detail: string) => adminFailure('overloaded', detail, { retryAfterMs: OVERLOADED_RETRY_MS });
+const STALE_CHANGE = overloaded(
+  `the request may have waited over ${NATS_CHANGE_AGE_MS_MAX / 1_000} seconds for this node, so nothing was done`,
+);
 
 export function startAdminService(options: NatsServiceOptions): NatsService {
   const { access, cluster, nodeId, version, node, host, rules, clock, allowsWrites, statusOf, events } = options;
@@ -76,7 +76,6 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
   let connection: NatsConnection | null = null;
   let pollTimer: Timer;
   const requestAge = new RequestAgeBound(clock);
-  /** The operations that are in flight. */
   const inFlight = new Set<Promise<AdminOutcome>>();
 
   async function execute(operation: AdminOperation, data: Uint8Array): Promise<AdminOutcome> {
@@ -91,10 +90,8 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
   }
 
   async function executeWithLimit(operation: AdminOperation, data: Uint8Array): Promise<AdminOutcome> {
-    if (inFlight.size >= NATS_OPERATIONS_IN_FLIGHT_MAX) {
-      const detail = `${inFlight.size} operations are in progress on this node`;
-      return { ok: false, error: { code: 'overloaded', detail, retryAfterMs: OVERLOADED_RETRY_MS } };
-    }
+    if (inFlight.size >= NATS_OPERATIONS_IN_FLIGHT_MAX)
+      return overloaded(`${inFlight.size} operations are in progress on this node`);
     const running = execute(operation, data).catch((error: unknown) =>
       adminFailure(
         'outcome_unknown',

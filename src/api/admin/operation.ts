@@ -1,7 +1,7 @@
 import type { TObject, TSchema } from 'typebox';
 import type { SchedulerNode } from '../../node/api.ts';
 import type { CallbackRules } from '../../node/delivery/validate-callback.ts';
-import type { OperationRefusalCode, UnavailableReason } from '../../node/rpc/outcomes.ts';
+import type { OperationRefusalCode, Unavailable, UnavailableReason } from '../../node/rpc/outcomes.ts';
 import type { RequestContext } from '../../node/service/client-request.ts';
 import type { Role } from '../../tasks/access/grant.ts';
 import type { CommandId, RefusalCode } from '../../tasks/decide/command.ts';
@@ -113,14 +113,10 @@ export type AdminOutcome<Value = unknown> =
 
 /** `Value` is inferred from the caller's return type, so that the compiler also finds members that the schema lacks. */
 export const adminSuccess = <Value>(result: NoInfer<Value>): AdminOutcome<Value> => ({ ok: true, result });
-export const adminFailure = (code: AdminErrorCode, detail: string): AdminOutcome<never> => ({
-  ok: false,
-  error: { code, detail },
-});
-export const adminUnavailable = ({
-  reason: code,
-  retryAfterMs,
-}: {
-  readonly reason: UnavailableReason;
-  readonly retryAfterMs: number;
-}): AdminOutcome<never> => ({ ok: false, error: { code, detail: 'nothing was done', retryAfterMs } });
+export const adminFailure = (
+  code: AdminErrorCode,
+  detail: string,
+  more?: Pick<AdminError, 'retryAfterMs' | 'taskId'>,
+): AdminOutcome<never> => ({ ok: false, error: { code, detail, ...more } });
+export const adminUnavailable = ({ reason, retryAfterMs }: Omit<Unavailable, 'outcome'>): AdminOutcome<never> =>
+  adminFailure(reason, 'nothing was done', { retryAfterMs });

@@ -2,7 +2,6 @@ import { type TProperties, Type } from 'typebox';
 import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { OPERATION_REQUESTS, type OperationRequestName } from '../../node/cluster/admin/operations/catalog.ts';
 import type { OperationRequest } from '../../node/cluster/admin/operations/definition.ts';
-import type { OperationOutcome } from '../../node/rpc/outcomes.ts';
 import { TARGET_CONCURRENCY_MAX } from '../../tasks/cluster/named-limits.ts';
 import type { ClusterOperation, HealthCheckChange } from '../../tasks/cluster/operation.ts';
 import {
@@ -39,12 +38,11 @@ const changedSchema = closedObject({
 /** The errors that any write operation can return. */
 const OPERATION_ERRORS: readonly AdminErrorCode[] = ['operation_refused', 'outcome_unknown'];
 
-const submitOperation = (
+async function submitOperation(
   operation: ClusterOperation,
   { node, requestContext, requestId }: AdminContext,
-): Promise<OperationOutcome> => node.operate(operation, requestContext, requestId);
-
-function toAdminOutcome(outcome: OperationOutcome): AdminOutcome<ResultOf<typeof changedSchema>> {
+): Promise<AdminOutcome<ResultOf<typeof changedSchema>>> {
+  const outcome = await node.operate(operation, requestContext, requestId);
   switch (outcome.outcome) {
     case 'done':
       return adminSuccess({ changed: outcome.changed, warning: outcome.warning });
@@ -97,14 +95,7 @@ const runTaskOperation = defineOperation({
       case 'unavailable':
         return adminUnavailable(outcome);
       case 'unknown':
-        return {
-          ok: false,
-          error: {
-            code: 'outcome_unknown',
-            detail: 'the run may or may not have been started',
-            taskId: outcome.taskId,
-          },
-        };
+        return adminFailure('outcome_unknown', 'the run may or may not have been started', { taskId: outcome.taskId });
     }
   },
 });
@@ -162,7 +153,7 @@ export const setTargetOperation = defineOperation({
       ...(concurrency === undefined ? {} : { concurrency: concurrency === null ? null : Number(concurrency) }),
       ...(healthCheck === undefined ? {} : { healthCheck: healthCheck.value }),
     } as const;
-    return toAdminOutcome(await submitOperation(operation, context));
+    return submitOperation(operation, context);
   },
 });
 
@@ -192,7 +183,7 @@ function toAdminOperation(request: OperationRequest<ClusterOperation, OperationR
     input: closedObject(Object.fromEntries(properties) as TProperties),
     output: changedSchema,
     errors: [...OPERATION_ERRORS, ...errors],
-    run: async (input, context) => toAdminOutcome(await submitOperation(toOperation(input), context)),
+    run: async (input, context) => submitOperation(toOperation(input), context),
   });
 }
 
