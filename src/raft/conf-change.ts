@@ -1,5 +1,4 @@
-import type { LeaderState } from './core.ts';
-import { isChangingMembers, type RaftCore } from './core.ts';
+import { isChangingMembers, type LeaderState, type RaftCore } from './core.ts';
 import type { StepEffects } from './effects.ts';
 import { CAUGHT_UP_LAG_ENTRIES, RECENTLY_ACTIVE_HEARTBEATS } from './limits.ts';
 import {

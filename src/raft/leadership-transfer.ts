@@ -97,11 +97,7 @@ function outcomeFromSuccessor(
   return successor.term === term + 1 ? { kind: 'refused', reason: 'another node was elected' } : { kind: 'unknown' };
 }
 
-export function rejectTransfer(ctx: StepEffects, reason: string): void {
-  finishTransfer(ctx, { kind: 'refused', reason });
-}
-
-function finishTransfer(ctx: StepEffects, outcome: TransferOutcome): void {
+export function finishTransfer(ctx: StepEffects, outcome: TransferOutcome): void {
   const { core } = ctx;
   if (core.transfer === null) return;
   ctx.emit({ type: 'transfer-settled', transferId: core.transfer.transferId, outcome });

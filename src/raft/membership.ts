@@ -1,5 +1,4 @@
-import type { Result } from '../lib/base/result.ts';
-import { ok, refused } from '../lib/base/result.ts';
+import { ok, type Result, refused } from '../lib/base/result.ts';
 import { MEMBERS_MAX, VOTERS_MAX } from './limits.ts';
 import type { MembershipChange } from './ports.ts';
 import { isVoter, memberIdOf, voterSetsOf } from './quorum.ts';

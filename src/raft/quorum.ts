@@ -1,5 +1,4 @@
-import type { Configuration, LogIndex, Member, MemberId } from './types.ts';
-import { memberId } from './types.ts';
+import { type Configuration, type LogIndex, type Member, type MemberId, memberId } from './types.ts';
 
 /** Quorum arithmetic (paper §5.3, §6). Only voters count, never learners or sender nodes. */
 

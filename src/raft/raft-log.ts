@@ -1,6 +1,6 @@
 import { invariant } from '../lib/base/invariant.ts';
 import { RECENT_BYTES_MAX, RECENT_ENTRIES_MAX } from './limits.ts';
-import type { LogReader } from './ports.ts';
+import type { LogReader, RaftInitialState } from './ports.ts';
 import type { Entry, LogIndex, Term } from './types.ts';
 
 /**
@@ -19,12 +19,7 @@ export interface RaftLog {
   recentBytes: number;
 }
 
-export const createRaftLog = (start: {
-  readonly log: LogReader;
-  readonly base: RaftLog['base'];
-  readonly lastIndex: LogIndex;
-  readonly lastTerm: Term;
-}): RaftLog => ({
+export const createRaftLog = (start: Pick<RaftInitialState, 'log' | 'base' | 'lastIndex' | 'lastTerm'>): RaftLog => ({
   reader: start.log,
   base: start.base,
   lastIndex: start.lastIndex,

@@ -30,8 +30,8 @@ import {
 } from './leader.ts';
 import { onPeerAbsent, tickLeaderProbe } from './leader-probe.ts';
 import {
+  finishTransfer,
   maybeSendTimeoutNow,
-  rejectTransfer,
   startTransfer,
   tickTransfer,
   transferOnRemoval,
@@ -80,7 +80,7 @@ export function step(core: RaftCore, inputs: readonly Input[]): readonly Effect[
     ctx.transition({ type: 'REMOVED' });
     // A leader responds only to members, so pending requests would otherwise hang forever.
     rejectForwardedReads(ctx);
-    rejectTransfer(ctx, NOT_A_MEMBER);
+    finishTransfer(ctx, NOT_A_MEMBER);
   }
   trimRecent(core.log, core.durableIndex);
   return ctx.finish();
@@ -370,7 +370,7 @@ function onCompacted(core: RaftCore, index: number, term: number): void {
   core.configurations = core.configurations.filter((placed) => placed === oldest || placed.index > index);
 }
 
-const NOT_A_MEMBER = 'this node is no longer a member';
+const NOT_A_MEMBER = { kind: 'refused', reason: 'this node is no longer a member' } as const;
 
 type RequestInput = Extract<Input, { readonly type: 'propose' | 'read' | 'change-members' | 'transfer' }>;
 
@@ -379,7 +379,6 @@ const isRequestInput = (input: Input): input is RequestInput =>
 
 /** Rejects a request on a removed member, which knows no leader to redirect the caller to. */
 function rejectAsRemoved(ctx: StepEffects, input: RequestInput): void {
-  const outcome = { kind: 'refused', reason: NOT_A_MEMBER } as const;
   switch (input.type) {
     case 'propose':
       ctx.emit({ type: 'refused', proposalIds: input.proposals.map(({ proposalId }) => proposalId), leader: null });
@@ -388,10 +387,10 @@ function rejectAsRemoved(ctx: StepEffects, input: RequestInput): void {
       ctx.emit({ type: 'read-refused', readIds: input.readIds, leader: null });
       return;
     case 'transfer':
-      ctx.emit({ type: 'transfer-settled', transferId: input.transferId, outcome });
+      ctx.emit({ type: 'transfer-settled', transferId: input.transferId, outcome: NOT_A_MEMBER });
       return;
     case 'change-members':
-      ctx.emit({ type: 'change-settled', changeId: input.changeId, outcome });
+      ctx.emit({ type: 'change-settled', changeId: input.changeId, outcome: NOT_A_MEMBER });
       return;
     default:
       unreachable(input);
