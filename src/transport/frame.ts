@@ -47,9 +47,9 @@ export function unpackFrame(subject: string, data: Uint8Array, signer: FrameSign
   const frame = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   if (frame.length < HEADER_OFFSET || MAGIC.compare(frame, 0, MAGIC.length) !== 0)
     return { ok: false, cause: 'garbled' };
-  if (!signer.verify(subject, frame.subarray(SIGNED_OFFSET), frame.subarray(MAGIC.length, SIGNED_OFFSET))) {
+  const signature = frame.subarray(MAGIC.length, SIGNED_OFFSET);
+  if (!timingSafeEqual(signer.sign(subject, frame.subarray(SIGNED_OFFSET)), signature))
     return { ok: false, cause: signer.failureCause };
-  }
   const headerBytes = frame.readUInt32BE(SIGNED_OFFSET);
   const bytesAt = HEADER_OFFSET + headerBytes;
   if (headerBytes > FRAME_HEADER_BYTES_MAX || bytesAt > frame.length) return { ok: false, cause: 'garbled' };
@@ -67,7 +67,6 @@ export function unpackFrame(subject: string, data: Uint8Array, signer: FrameSign
  */
 export interface FrameSigner {
   sign(subject: string, content: Uint8Array): Uint8Array;
-  verify(subject: string, content: Uint8Array, signature: Uint8Array): boolean;
   /** The drop cause for a wrong signature: `garbled` without a secret, `forged` with one. */
   readonly failureCause: 'garbled' | 'forged';
 }
@@ -82,7 +81,6 @@ const checksumSigner: FrameSigner = {
     signature.writeUInt32BE(crc32(content, crc32(subject)));
     return signature;
   },
-  verify: (subject, content, signature) => timingSafeEqual(checksumSigner.sign(subject, content), signature),
   failureCause: 'garbled',
 };
 
@@ -92,12 +90,9 @@ export type ClusterSecret = string | (() => string);
 export function createFrameSigner(secret: ClusterSecret | null): FrameSigner {
   if (secret === null) return checksumSigner;
   const getSecret = typeof secret === 'string' ? (): string => secret : secret;
-  const sign = (subject: string, content: Uint8Array): Uint8Array =>
-    // A subject contains no newline, so no other combination of subject and frame produces the same bytes.
-    createHmac('sha256', getSecret()).update(`${subject}\n`).update(content).digest();
   return {
-    sign,
-    verify: (subject, content, signature) => timingSafeEqual(sign(subject, content), signature),
+    // A subject contains no newline, so no other combination of subject and frame produces the same bytes.
+    sign: (subject, content) => createHmac('sha256', getSecret()).update(`${subject}\n`).update(content).digest(),
     failureCause: 'forged',
   };
 }

@@ -12,7 +12,6 @@ export interface SubjectScope {
 
 /** `bulk` carries snapshot chunks on a separate connection, so that heartbeats never queue behind them. */
 export type TransportLane = 'raft' | 'bulk';
-export const TRANSPORT_LANES = ['raft', 'bulk'] as const satisfies readonly TransportLane[];
 
 /** The broadcast address. No node may use it as its id. */
 export const BROADCAST_ADDRESS = 'all';

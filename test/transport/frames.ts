@@ -1,5 +1,5 @@
 import type { ClusterId, InstanceId, NodeId } from '../../src/raft/types.ts';
-import { EntryEncodingCache, packBatch } from '../../src/transport/batch-codec.ts';
+import { packBatch } from '../../src/transport/batch-codec.ts';
 import { createFrameSigner, packFrame } from '../../src/transport/frame.ts';
 import { IncomingMessageValidator } from '../../src/transport/incoming-messages.ts';
 import type { PeerBatch, PeerVersions } from '../../src/transport/transport.ts';
@@ -25,7 +25,7 @@ export function buildFrame(batch: PeerBatch, changes: Partial<FrameFields> = {})
     { clusterId: CLUSTER_ID, instance: 'i-n1', incarnation: 1, number: 1, ...origin },
     toInstance,
     batch,
-    new EntryEncodingCache(),
+    new Map(),
   );
   return packFrame(SUBJECT, packed.headerJson, packed.blobs, createFrameSigner(secret));
 }
