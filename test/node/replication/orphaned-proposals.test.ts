@@ -10,6 +10,7 @@ import { type VirtualTime, withSteppedCluster } from '../../harness/stepped-clus
 
 const APPLIED: ApplyResult = { applied: true };
 const FAILED: ApplyResult = { applied: false, failed: { type: 'key-is-free', key: 'k' } };
+const OUTCOME_NAMES = { applied: 'done', 'not-applied': 'a no-op', refused: 'never', unknown: 'unknown' };
 
 /** Two decisions in entry 7 of term 3, and one in entry 8. */
 function createOrphans(): { readonly orphans: OrphanedProposals; readonly outcomes: string[] } {
@@ -21,14 +22,7 @@ function createOrphans(): { readonly orphans: OrphanedProposals; readonly outcom
     [8, 0],
   ] as const) {
     const name = `${index}.${at}`;
-    orphans.add({
-      index,
-      term: 3,
-      at,
-      onApplied: ({ applied }) => outcomes.push(`${name} ${applied ? 'done' : 'a no-op'}`),
-      onDiscarded: () => outcomes.push(`${name} never`),
-      onUnknown: () => outcomes.push(`${name} unknown`),
-    });
+    orphans.add({ index, term: 3, at, settle: ({ kind }) => outcomes.push(`${name} ${OUTCOME_NAMES[kind]}`) });
   }
   return { orphans, outcomes };
 }
