@@ -1,5 +1,4 @@
-import type { Timer } from '../../lib/base/clock.ts';
-import { sleep } from '../../lib/base/clock.ts';
+import { sleep, type Timer } from '../../lib/base/clock.ts';
 import { RECENTLY_ACTIVE_HEARTBEATS } from '../../raft/limits.ts';
 import { allMemberIds } from '../../raft/membership.ts';
 import { isRecentlyActive } from '../../raft/progress.ts';

@@ -1,16 +1,14 @@
 import type { Timer } from '../../lib/base/clock.ts';
 import { setNewest } from '../../lib/collections/recent-map.ts';
 import { greetingOf, type JoinIntent, memberToAdmit, parseDiscoveryMessage } from '../../raft/bootstrap.ts';
-import { isRecentlyActive } from '../../raft/progress.ts';
-import { memberIdOf } from '../../raft/quorum.ts';
 import type { IndexedConfiguration, NodeId } from '../../raft/types.ts';
 import type { NodeContext } from '../replication/node-context.ts';
 import type { LeaderClient } from '../rpc/leader-rpc.ts';
 import { RPC_RETRY_MS } from '../rpc/limits.ts';
-import { NODE_LOST_TIMEOUT_MS } from '../scheduler/limits.ts';
 import type { ClusterEvents } from './events.ts';
 import { CACHED_JOIN_CHALLENGES_MAX, DISCOVERY_INTERVAL_MS } from './limits.ts';
 import { createMemberMessage, isMember, wasRemoved } from './membership-monitor.ts';
+import { isNodeAlive } from './status.ts';
 
 interface JoinHandlerOptions
   extends Pick<NodeContext, 'identity' | 'meta' | 'replica' | 'leadership' | 'transport' | 'clock'> {
@@ -49,7 +47,7 @@ export class JoinHandler {
     if (this.#wasMember || newest === undefined || newest === this.#lastConfiguration || newest.index > commitIndex)
       return;
     this.#lastConfiguration = newest;
-    this.#wasMember = this.#isMember();
+    this.#wasMember = isMember(this.#options.replica.core);
   }
 
   start(): void {
@@ -58,13 +56,9 @@ export class JoinHandler {
     this.#timer = this.#options.clock.setTimer(DISCOVERY_INTERVAL_MS, () => this.start());
   }
 
-  #isMember(): boolean {
-    return isMember(this.#options.replica.core);
-  }
-
   #mayRequestJoin(): boolean {
     const { identity, meta, replica } = this.#options;
-    return !this.#wasMember && !this.#isMember() && !wasRemoved({ identity, meta, core: replica.core });
+    return !this.#wasMember && !isMember(replica.core) && !wasRemoved({ identity, meta, core: replica.core });
   }
 
   #requestJoin(): void {
@@ -92,14 +86,6 @@ export class JoinHandler {
     this.#timer?.cancel();
   }
 
-  #isAlive(nodeId: NodeId): boolean {
-    const { core } = this.#options.replica;
-    return core.configuration.members.some((member) => {
-      const progress = member.nodeId === nodeId ? core.leading?.peers.get(memberIdOf(member)) : undefined;
-      return progress !== undefined && isRecentlyActive(progress, core.monotonicMs, NODE_LOST_TIMEOUT_MS);
-    });
-  }
-
   handleDiscovery(message: unknown): void {
     const { identity, transport, replica, leadership, events } = this.#options;
     const request = parseDiscoveryMessage(message);
@@ -110,7 +96,7 @@ export class JoinHandler {
       return;
     }
     // A node that is not a member cannot respond for the cluster.
-    if (!this.#isMember()) return;
+    if (!isMember(replica.core)) return;
     transport.broadcast({ ...createMemberMessage({ identity, core: replica.core }), greeting: this.#challenge });
     const member = memberToAdmit(replica.core.configuration, request);
     // Nodes are admitted one at a time. The rest will retry.
@@ -119,7 +105,7 @@ export class JoinHandler {
     if (request.answers[nodeId] !== this.#challenge) return;
     // A stalled NATS server may delay a request (invariant I2), and another node may have taken the node id since. A
     // live member is never replaced.
-    if (this.#isAlive(request.nodeId)) {
+    if (isNodeAlive(replica.core, request.nodeId)) {
       events.joinRejected(request.nodeId, 'a member with the same name is still running');
       return;
     }
