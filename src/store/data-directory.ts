@@ -3,10 +3,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { ClusterId, Configuration, Incarnation, InstanceId, NodeId } from '../raft/types.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from './checksummed-json.ts';
+import { closeOnError } from './closing.ts';
 import { inheritLineage } from './cluster-lineage.ts';
 import { makeDirectoryDurably, writeFileDurably } from './durable-file.ts';
 import { assertDirectoryAccess, lockDirectory } from './exclusive-lock.ts';
-import { StorageRefused } from './log/log-store.ts';
+import { ioError, StorageRefused } from './log/log-store.ts';
 import { newerFormatError, STORE_FORMAT_VERSION, selectStoreFormatVersion } from './store-format.ts';
 import { groupPaths, identityPaths } from './store-layout.ts';
 
@@ -86,8 +87,7 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
       error,
     );
   }
-  const lock = lockDirectory(path);
-  try {
+  return closeOnError(lockDirectory(path), (lock) => {
     let record = nextIncarnationRecord(path, nodeId);
     writeIdentity(path, record);
     const update = (changes: Partial<IdentityRecord>): void => {
@@ -120,10 +120,7 @@ export function openDataDirectory(path: string, nodeId: NodeId): DataDirectory {
       },
       close: () => lock.close(),
     };
-  } catch (error) {
-    lock.close();
-    throw error;
-  }
+  });
 }
 
 /**
@@ -221,12 +218,8 @@ export function writeIdentity(path: string, record: IdentityRecord): void {
     try {
       writeFileDurably(file, `${toChecksummedJson({ ...record })}\n`);
     } catch (error) {
-      throw new StorageRefused(
-        'io',
-        `cannot write ${file}: ${error instanceof Error ? error.message : String(error)}`,
-        'Free space on the device, or make the directory writable, and start again.',
-        error,
-      );
+      const remedy = 'Free space on the device, or make the directory writable, and start again.';
+      throw ioError(`cannot write ${file}`, remedy, error);
     }
   }
 }

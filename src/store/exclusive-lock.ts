@@ -1,8 +1,8 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
-import { closing } from './closing.ts';
-import { StorageRefused } from './log/log-store.ts';
+import { closeOnError, closing } from './closing.ts';
+import { ioError, StorageRefused } from './log/log-store.ts';
 import { diagnoseIncompatibleBinary } from './sqlite-support.ts';
 import { lockPath } from './store-layout.ts';
 
@@ -17,28 +17,18 @@ type DirectoryLock = { close(): void } & Disposable;
 export function lockDirectory(directory: string): DirectoryLock {
   const path = lockPath(directory);
   try {
-    const database = new Database(path, { timeout: 0 });
-    try {
+    return closeOnError(new Database(path, { timeout: 0 }), (database) => {
       // A journal file could not be written on a full disk.
       database.pragma('journal_mode = MEMORY');
       database.pragma('locking_mode = EXCLUSIVE');
       database.exec('BEGIN EXCLUSIVE');
-    } catch (error) {
-      database.close();
-      throw error;
-    }
-    return closing(database);
+      return closing(database);
+    });
   } catch (error) {
-    if (isInUse(error)) throw directoryInUseError(directory, path, error);
-    const incompatible = diagnoseIncompatibleBinary(error);
-    if (incompatible !== null) throw incompatible;
+    throwKnownLockError(directory, error);
     assertDirectoryAccess(directory);
-    throw new StorageRefused(
-      'io',
-      `cannot lock ${path}: ${error instanceof Error ? error.message : String(error)}`,
-      `Make ${resolve(directory)} a directory that this user can write, on a local file system.`,
-      error,
-    );
+    const remedy = `Make ${resolve(directory)} a directory that this user can write, on a local file system.`;
+    throw ioError(`cannot lock ${path}`, remedy, error);
   }
 }
 
@@ -47,19 +37,16 @@ export function lockDirectory(directory: string): DirectoryLock {
  * nothing, so it also works on a read-only disk. Does nothing if the lock file is missing or corrupt.
  */
 export function lockDirectoryReadOnly(directory: string): DirectoryLock {
-  const path = lockPath(directory);
   let database: Database.Database | undefined;
   try {
-    database = new Database(path, { timeout: 0, readonly: true, fileMustExist: true });
+    database = new Database(lockPath(directory), { timeout: 0, readonly: true, fileMustExist: true });
     database.exec('BEGIN');
     // SQLite takes the lock only when the transaction reads something.
     database.prepare('SELECT count(*) FROM sqlite_schema').get();
     return closing(database);
   } catch (error) {
     database?.close();
-    if (isInUse(error)) throw directoryInUseError(directory, path, error);
-    const incompatible = diagnoseIncompatibleBinary(error);
-    if (incompatible !== null) throw incompatible;
+    throwKnownLockError(directory, error);
     return closing({ close: () => undefined });
   }
 }
@@ -82,13 +69,15 @@ export function assertDirectoryAccess(directory: string): void {
   }
 }
 
-const isInUse = (error: unknown): boolean =>
-  error instanceof Database.SqliteError && /^SQLITE_(?:BUSY|LOCKED)/.test(error.code);
-
-const directoryInUseError = (directory: string, path: string, error: unknown): StorageRefused =>
-  new StorageRefused(
-    'locked',
-    `the data directory ${resolve(directory)} is in use by another xcron process`,
-    `Stop that process (\`fuser ${path}\` names it), or give this one a data directory of its own with --data-dir.`,
-    error,
-  );
+/** Throws `StorageRefused` if the error means that the directory is in use, or that SQLite cannot run here. */
+function throwKnownLockError(directory: string, error: unknown): void {
+  if (error instanceof Database.SqliteError && /^SQLITE_(?:BUSY|LOCKED)/.test(error.code))
+    throw new StorageRefused(
+      'locked',
+      `the data directory ${resolve(directory)} is in use by another xcron process`,
+      `Stop that process (\`fuser ${lockPath(directory)}\` names it), or give this one a data directory of its own with --data-dir.`,
+      error,
+    );
+  const incompatible = diagnoseIncompatibleBinary(error);
+  if (incompatible !== null) throw incompatible;
+}

@@ -4,6 +4,7 @@ import Database from 'better-sqlite3';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { HardState, InstanceId, LogIndex } from '../../raft/types.ts';
 import { formatChecksum, parseChecksummedJson } from '../checksummed-json.ts';
+import { closing } from '../closing.ts';
 import { groupPaths } from '../store-layout.ts';
 import { type GuardReadResult, type GuardRecord, readGuard } from './guard-file.ts';
 import {
@@ -142,15 +143,13 @@ interface RowInspection {
 
 /** Opens the file read-only. SQLite then recovers the WAL only in memory and does not change the files. */
 function readLogFile(path: string, read: (database: Database.Database) => RowInspection): RowInspection {
-  let database: Database.Database | undefined;
   try {
-    database = new Database(path, { readonly: true, fileMustExist: true });
+    using database = closing(new Database(path, { readonly: true, fileMustExist: true }));
     return read(database);
   } catch (error) {
     if (!(error instanceof Database.SqliteError) || NON_CORRUPTION_CODES.test(error.code)) throw error;
     return { corruptions: [{ kind: 'database', reason: error.message }] };
   } finally {
-    database?.close();
     rmSync(`${path}-shm`, { force: true });
   }
 }
@@ -321,10 +320,9 @@ export function describeLogCorruption(corruption: LogCorruption): string {
       return 'both slots of the guard file fail their checksum';
     case 'database':
       return `log.db: ${corruption.reason}`;
-    case 'hard-state':
-      return corruption.reason;
     case 'base':
       return 'the log base record fails its checksum';
+    case 'hard-state':
     case 'entry':
     case 'behind-guard':
     case 'other-than-state':

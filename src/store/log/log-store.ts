@@ -109,6 +109,10 @@ export class StorageRefused extends Error {
   }
 }
 
+/** Reports a failed file operation, followed by the message of its cause. */
+export const ioError = (problem: string, remedy: string, cause: unknown): StorageRefused =>
+  new StorageRefused('io', `${problem}: ${cause instanceof Error ? cause.message : String(cause)}`, remedy, cause);
+
 /** Whether the error reports corrupt data, of which an intact copy may exist elsewhere. */
 export const isCorruptionError = (error: unknown): error is StorageRefused =>
   error instanceof StorageRefused && error.code === 'damaged';
@@ -154,10 +158,7 @@ export function assertWritable(write: LogWrite, log: LogEnd): void {
  * Validates a reset of the log. Entries up to the base are committed, so the base must not move backwards. No entry may
  * have a later term than the hard state.
  */
-export function assertResettable(
-  end: LastIncluded,
-  log: { readonly hardState: HardState; readonly base: LogBase },
-): void {
+export function assertResettable(end: LastIncluded, log: Pick<LogStore, 'hardState' | 'base'>): void {
   invariant(
     Number.isSafeInteger(end.index) && end.index > 0 && end.index >= log.base.index,
     'I2',

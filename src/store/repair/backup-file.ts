@@ -2,7 +2,7 @@ import { readSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import Database from 'better-sqlite3';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
-import type { ClusterId, LogIndex, NodeId } from '../../raft/types.ts';
+import type { ClusterId, NodeId } from '../../raft/types.ts';
 import { isNonNegativeInteger, parseChecksummedJson, toChecksummedJson } from '../checksummed-json.ts';
 import { closing, openFile } from '../closing.ts';
 import { syncFile } from '../durable-file.ts';
@@ -72,8 +72,12 @@ async function readAndVerify(file: string): Promise<BackupRecord> {
   assertSqliteFile(file);
   readSnapshotMetadata(file);
   const record = readRecord(file);
-  if ((await verifyStateHash(file, record.index)) !== record.stateHash)
-    throw corruptBackupError(file, 'its rows are not the ones that were backed up');
+  const { appliedIndex, hash, isIntact, corruptRows, examples } = await recomputeStateHash(file);
+  if (!isIntact)
+    throw corruptBackupError(file, `${corruptRows} rows of the state are corrupt (${examples.join(', ')})`);
+  if (appliedIndex !== record.index)
+    throw corruptBackupError(file, `it ends at entry ${appliedIndex} instead of ${record.index}`);
+  if (hash !== record.stateHash) throw corruptBackupError(file, 'its rows are not the ones that were backed up');
   return record;
 }
 
@@ -123,14 +127,6 @@ function readRecord(file: string): BackupRecord {
   // Only `store rescue` reads the checksums of the settings.
   const { settings: _, ...metadata } = record;
   return metadata as unknown as BackupRecord;
-}
-
-async function verifyStateHash(file: string, index: LogIndex): Promise<string> {
-  const { appliedIndex, hash, isIntact, corruptRows, examples } = await recomputeStateHash(file);
-  if (!isIntact)
-    throw corruptBackupError(file, `${corruptRows} rows of the state are corrupt (${examples.join(', ')})`);
-  if (appliedIndex !== index) throw corruptBackupError(file, `it ends at entry ${appliedIndex} instead of ${index}`);
-  return hash;
 }
 
 const corruptBackupError = (file: string, reason: string): StorageRefused =>

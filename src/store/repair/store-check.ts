@@ -87,8 +87,7 @@ export function checkLockedStore(directory: string): StoreReport {
   const stateEnd = applied.kind === 'at' ? (applied.lastIncluded ?? null) : null;
   const logResult = inspectLog(directory, { instance: identity.instance, stateEnd });
   if (logResult.kind === 'foreign' || logResult.kind === 'unfinished-truncation') return logResult;
-  const inspection =
-    logResult.kind === 'whole' ? logResult : logResult.kind === 'damaged' ? logResult : bothFilesMissing;
+  const inspection = logResult.kind === 'absent' ? bothFilesMissing : logResult;
 
   const corruptions: StoreCorruption[] = inspection.kind === 'damaged' ? [...inspection.corruptions] : [];
   if (inspection.kind === 'whole') corruptions.push(...findMismatches(inspection, applied));

@@ -6,7 +6,7 @@ import { syncDirectory, syncFile } from '../durable-file.ts';
 import { lockDirectory } from '../exclusive-lock.ts';
 import { finishLogReplacement, hasOtherVoters, rewriteLog } from '../log/log-recovery.ts';
 import type { LogTail } from '../log/log-rows.ts';
-import { StorageRefused } from '../log/log-store.ts';
+import { ioError, StorageRefused } from '../log/log-store.ts';
 import { type GroupPaths, groupPaths } from '../store-layout.ts';
 import { type CorruptStoreReport, checkLockedStore } from './store-check.ts';
 import type { TruncationPlan } from './truncation-plan.ts';
@@ -44,12 +44,8 @@ export function truncateStore(directory: string, options: TruncateOptions): Resu
     return truncateLocked(directory, options);
   } catch (error) {
     if (error instanceof StorageRefused) throw error;
-    throw new StorageRefused(
-      'io',
-      `cannot truncate the log in ${directory}: ${error instanceof Error ? error.message : String(error)}`,
-      'Free space on the device (the corrupt files are copied first), and run the same command again.',
-      error,
-    );
+    const remedy = 'Free space on the device (the corrupt files are copied first), and run the same command again.';
+    throw ioError(`cannot truncate the log in ${directory}`, remedy, error);
   }
 }
 

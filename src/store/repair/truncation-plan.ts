@@ -2,6 +2,7 @@ import { existsSync, rmSync } from 'node:fs';
 import Database from 'better-sqlite3';
 import type { LogIndex } from '../../raft/types.ts';
 import { formatChecksum, isNonNegativeInteger } from '../checksummed-json.ts';
+import { closing } from '../closing.ts';
 import type { CorruptInspection } from '../log/log-inspection.ts';
 import {
   type IntactPrefix,
@@ -9,7 +10,7 @@ import {
   planHardState,
   prefixContainsAppliedPosition,
 } from '../log/log-recovery.ts';
-import { baseToLogTail, type StoredLogBase, snapshotToLogBase } from '../log/log-rows.ts';
+import { type StoredLogBase, snapshotToLogBase } from '../log/log-rows.ts';
 import { type LastIncluded, parseLastIncluded } from '../log/log-store.ts';
 
 /**
@@ -96,7 +97,7 @@ export function countMinLostEntries(inspection: CorruptInspection, plan: Truncat
     case 'rest-on-projection':
       return Math.max(0, written - plan.base.index);
     case 'impossible':
-      return Math.max(0, written - (inspection.base === undefined ? 0 : baseToLogTail(inspection.base).index));
+      return Math.max(0, written - (inspection.base?.index ?? 0));
   }
 }
 
@@ -117,9 +118,8 @@ export type AppliedIndexResult =
 export function readAppliedIndex(path: string): AppliedIndexResult {
   if (!existsSync(path)) return { kind: 'absent' };
   const hadSharedMemory = existsSync(`${path}-shm`);
-  let database: Database.Database | undefined;
   try {
-    database = new Database(path, { readonly: true, fileMustExist: true });
+    using database = closing(new Database(path, { readonly: true, fileMustExist: true }));
     const check = database.pragma('quick_check(1)', { simple: true });
     if (check !== 'ok') return { kind: 'unreadable', reason: String(check) };
     const value: unknown = database.prepare("SELECT value FROM meta WHERE name = 'applied_index'").pluck().get();
@@ -133,7 +133,6 @@ export function readAppliedIndex(path: string): AppliedIndexResult {
   } catch (error) {
     return { kind: 'unreadable', reason: error instanceof Error ? error.message : String(error) };
   } finally {
-    database?.close();
     if (!hadSharedMemory) rmSync(`${path}-shm`, { force: true });
   }
 }

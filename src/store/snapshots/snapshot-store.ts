@@ -27,12 +27,7 @@ export interface SnapshotStore {
   install(header: SnapshotMetadata): Promise<void>;
 }
 
-export interface SnapshotCopy {
-  readonly snapshotId: string;
-  readonly index: number;
-  readonly term: number;
-  readonly bytes: number;
-}
+export type SnapshotCopy = Omit<SnapshotMetadata, 'configuration'>;
 
 export interface SnapshotChunk {
   readonly data: Uint8Array;
@@ -55,11 +50,9 @@ export class SnapshotDamaged extends Error {
  * Each chunk has its own checksum, so that a corrupt chunk can be requested again. The complete snapshot is verified
  * row by row before use.
  */
-const chunkChecksum = (data: Uint8Array): number => crc32(data);
+export const toSnapshotChunk = (data: Uint8Array): SnapshotChunk => ({ data, checksum: crc32(data) });
 
-export const toSnapshotChunk = (data: Uint8Array): SnapshotChunk => ({ data, checksum: chunkChecksum(data) });
-
-export const isChunkIntact = ({ data, checksum }: SnapshotChunk): boolean => chunkChecksum(data) === checksum;
+export const isChunkIntact = ({ data, checksum }: SnapshotChunk): boolean => crc32(data) === checksum;
 
 /** The number of snapshots retained at a time: the latest, and the previous one for nodes that are still reading it. */
 export const RETAINED_SNAPSHOTS_MAX = 2;

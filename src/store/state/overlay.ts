@@ -409,11 +409,12 @@ function createCollection<V, N>(
      * Caches an entity that was read from the file. An entry that is already in memory wins, because it is never older
      * than the file.
      */
-    cacheLoaded(key: string, entry: CleanEntry<V>, pin: boolean) {
+    cacheLoaded(key: string, value: V | undefined, pin: boolean) {
+      const entry = { value, weight: ENTRY_OVERHEAD_BYTES + (value === undefined ? 0 : weightOf(value)) };
       const current = lookup(key) ?? entry;
       lastKey = null;
       if (pin) pinned.set(key, current);
-      if (current === entry) cache.set(key, { value: entry.value, weight: ENTRY_OVERHEAD_BYTES + entry.weight });
+      if (current === entry) cache.set(key, entry);
     },
     /** Keeps an entity in memory until `unpin`. */
     pin(key: string) {
@@ -650,7 +651,7 @@ const ATTEMPT_BYTES = 200;
 const KEY_BYTES = 200;
 const NUMBER_BYTES = 8;
 
-export function estimateTaskBytes(task: Task): number {
+function estimateTaskBytes(task: Task): number {
   const { definition, records, openRuns } = task;
   const { callback, tags, name } = definition;
   let bytes = TASK_BYTES + records.length * RECORD_BYTES + openRuns.length * NUMBER_BYTES;
@@ -661,7 +662,7 @@ export function estimateTaskBytes(task: Task): number {
   return bytes;
 }
 
-export function estimateExecutionBytes({ attempts, own, output }: Execution): number {
+function estimateExecutionBytes({ attempts, own, output }: Execution): number {
   let bytes = EXECUTION_BYTES + (own?.body?.length ?? 0) + (output?.length ?? 0);
   for (const { excerpt, error, errorStack, log, worker } of attempts) {
     bytes += ATTEMPT_BYTES + (errorStack?.length ?? 0) + (excerpt?.length ?? 0) + (error?.length ?? 0);
@@ -670,5 +671,5 @@ export function estimateExecutionBytes({ attempts, own, output }: Execution): nu
   return bytes;
 }
 
-export const estimateKeyBytes = ({ key, fingerprint }: IdempotencyRecord): number =>
+const estimateKeyBytes = ({ key, fingerprint }: IdempotencyRecord): number =>
   KEY_BYTES + key.length + fingerprint.length;

@@ -41,8 +41,7 @@ interface FlushOptions {
  */
 export function createFlusher(overlay: Overlay, link: ProjectionClient, options: FlushOptions) {
   const { clock, flushAtEntities, flushAfterMs } = options;
-  let durableIndex = link.opened.index;
-  let { hash, counts, lastIncluded } = link.opened;
+  let durable: Pick<OpenedStateMetadata, 'index' | 'hash' | 'counts' | 'lastIncluded'> = link.opened;
   let log: LastIncludedSource | undefined;
   let failure: Error | undefined;
   /**
@@ -70,7 +69,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
     timer?.cancel();
     timer = undefined;
     const frozen = overlay.freeze();
-    if (frozen.index === durableIndex) return;
+    if (frozen.index === durable.index) return;
     const refused = options.serializeRejections(frozen.index);
     const end = log === undefined ? null : readLastIncludedAt(log, frozen.index);
     try {
@@ -92,9 +91,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
         while (!(await link.request('convert-runs', { throughTaskId }, (isDone) => isDone))) await nextTurn();
       const meta = encodeMeta(frozen.meta);
       await link.request('commit', { index: frozen.index, meta, lastIncluded: end, refused }, (response) => {
-        durableIndex = frozen.index;
-        lastIncluded = end;
-        ({ hash, counts } = response);
+        durable = { ...response, index: frozen.index, lastIncluded: end };
       });
     } catch (error) {
       const cause = error instanceof Error ? error : new StorageFailed('flush the projection', error);
@@ -160,24 +157,16 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
    * Call this after each applied entry. Starts a flush if a threshold is reached, and otherwise starts the flush timer.
    */
   function scheduleFlush(): void {
-    if (stopped || replacing || running !== undefined || overlay.appliedIndex === durableIndex) return;
+    if (stopped || replacing || running !== undefined || overlay.appliedIndex === durable.index) return;
     if (failure !== undefined || corruption !== undefined) return;
     if (hasReachedLimit(1)) flushInBackground();
     else timer ??= clock.setTimer(flushAfterMs, flushInBackground);
   }
 
   return {
-    get durableIndex() {
-      return durableIndex;
-    },
-    get hash() {
-      return hash;
-    },
-    get counts() {
-      return counts;
-    },
-    get lastIncluded() {
-      return lastIncluded;
+    /** The state that is fsynced in the file. */
+    get durable() {
+      return durable;
     },
     /** Sets the log from which each flush reads its last included term and configuration. */
     attachLog(ends: LastIncludedSource) {
@@ -206,8 +195,7 @@ export function createFlusher(overlay: Overlay, link: ProjectionClient, options:
       running = (failure === undefined ? replace() : Promise.reject(failure))
         .then((opened) => {
           corruption = undefined;
-          durableIndex = opened.index;
-          ({ hash, counts, lastIncluded } = opened);
+          durable = opened;
         })
         .finally(() => {
           running = undefined;

@@ -65,13 +65,12 @@ export type RebuildResult = { readonly from: 'snapshot' | 'log'; readonly applie
  * open. Throws `StorageRefused` if neither the snapshot nor the log goes back far enough.
  */
 export async function rebuildProjection(directory: string, logBaseIndex: number): Promise<RebuildResult> {
-  const { state } = groupPaths(directory);
   const source = await findRebuildSource(directory, logBaseIndex);
   if (source === null) {
-    quarantineStateFile(state);
+    quarantineStateFile(groupPaths(directory).state);
     return { from: 'log', appliedIndex: 0 };
   }
-  await installSnapshot(source, state);
+  await restoreProjection(source, directory);
   return { from: 'snapshot', appliedIndex: readSnapshotMetadata(source).appliedIndex };
 }
 
@@ -99,10 +98,7 @@ export async function findRebuildSource(directory: string, logBaseIndex: number)
 /** Installs a snapshot as the state of a data directory, by copy, fsync and rename. The snapshot file is kept. */
 export async function restoreProjection(snapshot: string, directory: string): Promise<void> {
   readSnapshotMetadata(snapshot);
-  await installSnapshot(snapshot, groupPaths(directory).state);
-}
-
-async function installSnapshot(snapshot: string, state: string): Promise<void> {
+  const { state } = groupPaths(directory);
   makeDirectoryDurably(dirname(state));
   const temporary = `${state}.new`;
   await copySparseFile(snapshot, temporary);

@@ -62,26 +62,19 @@ function serializeError(thrown: unknown, path: string): SerializedError {
 function openState(path: string): StateFile {
   const database = openStateFile(path);
   const opened = readStateFileMetadata(database, path);
-  const executionIndex = new ExecutionIndex(database);
-  const listedTasks = new ListedTaskIndex(database, LISTED_TASKS);
-  const recurringTasks = new ListedTaskIndex(database, RECURRING_TASKS);
-  const failedTasks = new ListedTaskIndex(database, FAILED_TASKS);
-  const executionParts = new ExecutionParts(database);
-  const summaries = new TaskSummaryTable(database);
-  const finishedJobs = new FinishedJobIndex(database);
-  const findBackfill = () =>
-    [executionIndex, summaries, listedTasks, recurringTasks, failedTasks, finishedJobs, executionParts].find(
-      ({ isComplete }) => !isComplete,
-    );
-  const writes = createProjectionWrites(database, opened, {
-    executionIndex,
-    listedTasks,
-    recurringTasks,
-    failedTasks,
-    executionParts,
-    summaries,
-    finishedJobs,
-  });
+  const indexes = {
+    executionIndex: new ExecutionIndex(database),
+    listedTasks: new ListedTaskIndex(database, LISTED_TASKS),
+    recurringTasks: new ListedTaskIndex(database, RECURRING_TASKS),
+    failedTasks: new ListedTaskIndex(database, FAILED_TASKS),
+    executionParts: new ExecutionParts(database),
+    summaries: new TaskSummaryTable(database),
+    finishedJobs: new FinishedJobIndex(database),
+  };
+  const { executionIndex, summaries, listedTasks, recurringTasks, failedTasks, finishedJobs, executionParts } = indexes;
+  const backfills = [executionIndex, summaries, listedTasks, recurringTasks, failedTasks, finishedJobs, executionParts];
+  const findBackfill = () => backfills.find(({ isComplete }) => !isComplete);
+  const writes = createProjectionWrites(database, opened, indexes);
   const copier = createStateCopier(database, path);
   let lastCopy: Promise<unknown> = Promise.resolve();
   /** Resolves at the next commit. A copy that is requested during a flush waits for it. */

@@ -3,12 +3,14 @@ import { setPriority } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type MessagePort, Worker } from 'node:worker_threads';
 import Database from 'better-sqlite3';
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import type { LogIndex } from '../../raft/types.ts';
 import type { Execution } from '../../tasks/execution.ts';
 import { isOneTimeJob } from '../../tasks/jobs/job-type.ts';
 import { nextPollAtMs } from '../../tasks/occurrences/due-times.ts';
 import type { Task, TaskId, TaskState } from '../../tasks/task.ts';
 import { closing } from '../closing.ts';
+import { isMarkedComplete } from './indexes/backfill.ts';
 import { MISSED_RUNS_TABLE } from './indexes/derived-tables.ts';
 import { isExecutionIndexIntact } from './indexes/execution-index.ts';
 import { hasKey, prepareKeyLookupCheck } from './indexes/key-tags.ts';
@@ -110,18 +112,18 @@ function* verifyIncrementally(file: string, lock?: ReadLock): Generator<number |
     corruptRows += 1;
     if (examples.length < EXAMPLES_MAX) examples.push(description);
   };
-  for (const scan of rowScans(database, index)) {
+  for (const [kind, scan] of Object.entries(rowScans(database))) {
     try {
-      for (const { key, contribution, isIntact } of scan.rows()) {
+      for (const { key, contribution, isIntact } of scan()) {
         hash = sumHashes(hash, contribution);
         rows += 1;
-        if (!isIntact) reportProblem(`${scan.kind} ${key}`);
+        if (!isIntact) reportProblem(`${kind} ${key}`);
         if (rows % ROWS_PER_TURN === 0) yield rows;
       }
     } catch (error) {
       // An unreadable page ends the scan of this table. The other tables may still be intact.
       if (!(error instanceof Database.SqliteError)) throw error;
-      reportProblem(`${scan.kind} rows: ${error.message}`);
+      reportProblem(`${kind} rows: ${error.message}`);
     }
   }
   yield null;
@@ -176,17 +178,12 @@ interface CheckedRow {
   readonly isIntact: boolean;
 }
 
-interface RowScan {
-  readonly kind: RowKind;
-  rows(): Iterable<CheckedRow>;
-}
-
 /**
  * Creates the scans that verify all rows of a state file. A row's hash covers only its text. The other columns, and the
  * small tables of names, tags and skipped due times, are derived from the text, so they are verified by recomputing
  * them.
  */
-function rowScans(database: Database.Database, appliedIndex: number): readonly RowScan[] {
+function rowScans(database: Database.Database): Record<Exclude<RowKind, 'meta'>, () => Iterable<CheckedRow>> {
   const rows = <P extends unknown[], R>(sql: string) => database.prepare<P, R>(sql).raw().safeIntegers();
   const one = <P extends unknown[], R>(sql: string) => database.prepare<P, R>(sql).pluck();
 
@@ -233,7 +230,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
     const nameOf = one<[bigint], string>('SELECT folded FROM names WHERE task_id = ?');
     const isTagged = one<[string, bigint], number>('SELECT 1 FROM tags WHERE tag = ? AND task_id = ?');
     const isFoundByKey = prepareKeyLookupCheck(database);
-    const missedOf = createMissedRowsCheck(database, appliedIndex);
+    const missedOf = createMissedRowsCheck(database);
     const memberships = [LISTED_TASKS, RECURRING_TASKS].map((table) =>
       isTableComplete(database, table) ? `definitions.id IN ${table.name}` : 'NULL',
     );
@@ -324,12 +321,7 @@ function rowScans(database: Database.Database, appliedIndex: number): readonly R
       );
   }
 
-  return [
-    { kind: 'task', rows: tasks },
-    { kind: 'definition', rows: definitions },
-    { kind: 'execution', rows: executions },
-    { kind: 'key', rows: keys },
-  ];
+  return { task: tasks, definition: definitions, execution: executions, key: keys };
 }
 
 /** The prefix of a definition without namespace, key, name and tags, as `rows.ts` serializes it. */
@@ -350,12 +342,8 @@ const equalsColumn = (stored: bigint | null, value: number | null): boolean =>
  * Returns a check for the table of skipped due times. In files of older xcron versions, the table may be missing or
  * stale. It is then ignored, and is rebuilt when the file is opened for writing.
  */
-function createMissedRowsCheck(database: Database.Database, appliedIndex: number): (id: bigint, task: Task) => boolean {
-  const validForIndex = database
-    .prepare<[string], string>('SELECT value FROM meta WHERE name = ?')
-    .pluck()
-    .get(MISSED_RUNS_TABLE.marker);
-  if (validForIndex !== String(appliedIndex)) return () => true;
+function createMissedRowsCheck(database: Database.Database): (id: bigint, task: Task) => boolean {
+  if (!isMarkedComplete(database, MISSED_RUNS_TABLE.marker)) return () => true;
   const selectMissed = database.prepare<[bigint], string>(
     `SELECT at || ' ' || from_at || ' ' || through_at FROM missed WHERE task_id = ?`,
   );
@@ -399,9 +387,9 @@ export async function verifyInBackground(
         reject(new Error(`the check of ${file} was aborted`));
       };
       signal?.addEventListener('abort', stop);
-      worker.once('message', ({ checked, error }: VerifyResponse) => {
-        if (checked === null) reject(corruptProjectionError(file, error ?? 'it cannot be read'));
-        else resolve(checked);
+      worker.once('message', (response: Result<StateVerification, string>) => {
+        if (response.ok) resolve(response.value);
+        else reject(corruptProjectionError(file, response.error));
       });
       worker.once('error', reject);
       worker.once('exit', () => reject(new Error(`the check of ${file} exited without a result`)));
@@ -417,10 +405,6 @@ export interface VerifyRequest {
   /** Shared memory, whose only element becomes 1 when the thread must stop. */
   readonly abortFlag: Int32Array;
 }
-interface VerifyResponse {
-  readonly checked: StateVerification | null;
-  readonly error: string | null;
-}
 
 /** The worker side of `verifyInBackground`: verifies the file and posts the result. */
 export async function serveVerifyRequest(
@@ -430,9 +414,8 @@ export async function serveVerifyRequest(
   // Only on Linux does a thread have its own priority (setpriority(2), "C library/kernel differences").
   if (process.platform === 'linux' && !urgent) setPriority(BACKGROUND_PRIORITY);
   const isAborted = (): boolean => Atomics.load(abortFlag, 0) === 1;
-  const response: VerifyResponse = await recomputeStateHash(check, undefined, isAborted).then(
-    (checked) => ({ checked, error: null }),
-    (error: unknown) => ({ checked: null, error: error instanceof Error ? error.message : String(error) }),
+  const response = await recomputeStateHash(check, undefined, isAborted).then(ok, (error: unknown) =>
+    refused(error instanceof Error ? error.message : String(error)),
   );
   port.postMessage(response);
 }

@@ -54,14 +54,11 @@ export function prepareQueries(database: Database.Database): (request: WorkerReq
 
 /** Creates a method for each query on the main thread. */
 export function bindQueries(host: QueryHost, client: ProjectionClient): Methods<typeof CATALOG> {
-  const contexts = new Map<object, QueryContext<unknown[], unknown>>();
   const methods = ENTRIES.map(([name, query]) => {
     const context: QueryContext<unknown[], unknown> = {
       ...host,
       request: (args, onResponse) => client.request('query', { name, args }, onResponse),
-      run: (other, ...args) => other.read(contexts.get(other) as never, ...args),
     };
-    contexts.set(query, context);
     return [name, (...args: unknown[]) => query.read(context, ...args)];
   });
   return Object.fromEntries(methods) as Methods<typeof CATALOG>;

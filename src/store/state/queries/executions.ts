@@ -25,7 +25,7 @@ import { decodeExecution, formatRunKey } from '../rows/rows.ts';
 import { defineList, FROM_EXECUTIONS, RUN_KEYS } from './keyset.ts';
 import { defineFileQuery, defineQuery, readMerged } from './query.ts';
 
-type IndexRow = readonly [scheduledAtMs: number, taskId: TaskId, run: number, state: string];
+export type IndexRow = readonly [scheduledAtMs: number, taskId: TaskId, run: number, state: string];
 type SerializedExecution = readonly [run: number, document: string];
 type ScannedExecution = readonly [taskId: TaskId, run: number, document: string];
 type ScannedPage = ProjectionPage<ScannedExecution, ExecutionPosition>;

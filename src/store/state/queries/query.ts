@@ -1,6 +1,6 @@
 import type Database from 'better-sqlite3';
 import type { EntityRef } from '../../../tasks/log/entry.ts';
-import type { Task, TaskId } from '../../../tasks/task.ts';
+import type { TaskId } from '../../../tasks/task.ts';
 import type { TaskSummary } from '../../../tasks/task-summary.ts';
 import type { Overlay } from '../overlay.ts';
 import type { ProjectionPage } from '../positions.ts';
@@ -22,18 +22,12 @@ export interface QueryHost {
   flushedCounts(): ProjectionCounts;
   /** Loads entities into the cache without pinning them. */
   load(refs: readonly EntityRef[]): Promise<void>;
-  readTask(taskId: TaskId): Promise<Task | undefined>;
   readTaskSummary(taskId: TaskId): Promise<TaskSummary | undefined>;
 }
 
 export interface QueryContext<Request extends unknown[], Response> extends QueryHost {
   /** Calls the query's handler in the worker. The overlay matches the response only while `onResponse` runs. */
   request<T>(request: Request, onResponse: (response: Response) => T): Promise<T>;
-  /** Runs another query of the catalog. */
-  run<Args extends unknown[], Result>(
-    query: { read(context: never, ...args: Args): Promise<Result> },
-    ...args: Args
-  ): Promise<Result>;
 }
 
 /** Infers the types of a query from its two functions. This needs a type annotation on the parameter of `prepare`. */

@@ -8,11 +8,9 @@ import type { ProjectionPage, RunRef } from '../positions.ts';
 import { EXECUTION_SCAN_ROWS_MAX } from '../projection-limits.ts';
 import { toStateColumn } from '../rows/row-columns.ts';
 import type { TaskFilter } from '../task-filter.ts';
-import type { ExecutionPosition } from './executions.ts';
+import type { ExecutionPosition, IndexRow } from './executions.ts';
 import { defineFileQuery } from './query.ts';
 import { prepareTaskScan } from './task-scan.ts';
-
-type Row = readonly [scheduledAtMs: number, taskId: TaskId, run: number, state: string];
 
 const RUNS_SQL = `SELECT ${SCHEDULED_AT_SQL}, CAST(id AS TEXT), run, state FROM found
   CROSS JOIN executions ON task_id = id AND run > iif(id = @lastTaskId, @lastRun, 0) LIMIT ${EXECUTION_SCAN_ROWS_MAX}`;
@@ -27,7 +25,7 @@ export const scanRunsByTask = defineFileQuery('last-flush', (database: Database.
     const lastTaskId = after && BigInt(after.taskId);
     // The last task may have further runs.
     const step = planStep(toTaskFilter(filter), lastTaskId === null ? null : (String(lastTaskId + 1n) as TaskId));
-    const found = [...step.select<Row>(RUNS_SQL, { lastTaskId, lastRun: after?.run ?? 0 })];
+    const found = [...step.select<IndexRow>(RUNS_SQL, { lastTaskId, lastRun: after?.run ?? 0 })];
     const states: readonly string[] | undefined = filter.states?.map((state) => toStateColumn({ state }));
     const rows = found
       .filter(([scheduledAtMs, , , state]) => states?.includes(state) !== false && isInDueRange(scheduledAtMs, filter))
@@ -39,7 +37,7 @@ export const scanRunsByTask = defineFileQuery('last-flush', (database: Database.
   };
 });
 
-const toPosition = ([scheduledAtMs, taskId, run]: Row): ExecutionPosition => ({ scheduledAtMs, taskId, run });
+const toPosition = ([scheduledAtMs, taskId, run]: IndexRow): ExecutionPosition => ({ scheduledAtMs, taskId, run });
 
 /** The scope applies here already, so that the jobs of another tenant cannot displace the caller's. */
 function toTaskFilter(filter: ExecutionFilter): TaskFilter {
