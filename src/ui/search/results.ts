@@ -17,55 +17,44 @@ export interface SearchResult {
   readonly destination: string | ClusterOperation;
 }
 
-interface StaticEntry extends Omit<SearchResult, 'id' | 'detail'> {
+interface StaticEntry extends Pick<SearchResult, 'title' | 'destination'> {
   /** Synonyms that also match the entry. */
-  readonly keywords?: string;
-  readonly role: Role;
+  readonly keywords: string;
+  /** The role that an action requires. An entry without one is a page. */
+  readonly role?: Role;
 }
 
-const page = (title: string, destination: string, keywords = ''): StaticEntry => ({
-  kind: 'Page',
-  title,
-  destination,
-  keywords,
-  role: 'viewer',
-});
-const action = (title: string, destination: string | ClusterOperation, role: Role, keywords = ''): StaticEntry => ({
-  kind: 'Action',
-  title,
-  destination,
-  keywords,
-  role,
-});
-
 const STATIC_ENTRIES: readonly StaticEntry[] = [
-  action('New task', '#/new', 'editor', 'create add'),
-  page('Overview', '#/', 'home start now incidents'),
-  page('Tasks', '#/tasks', 'list'),
-  page('Jobs', '#/jobs', 'types queues'),
-  page('Runs', '#/runs', 'executions'),
-  page('Failing tasks', taskListUrl({ health: 'failing' }), 'errors'),
-  page('Failures', '#/failed', 'errors dead letters retry'),
-  page('Missed', '#/missed', 'skipped'),
-  page('Targets', '#/targets', 'hosts latency'),
-  page('Workers', '#/workers', 'receivers'),
-  page('Limits', '#/limits', 'concurrency rate'),
-  page('Calendars', '#/calendars', 'holidays'),
-  page('Cluster', '#/cluster', 'members nodes leader'),
-  page('Debugger', './debug', 'trace'),
-  action('Pause all scheduling', pauseScheduling, 'operator', 'stop'),
-  action('Resume all scheduling', resumeScheduling, 'operator', 'start continue'),
+  { title: 'New task', destination: '#/new', keywords: 'create add', role: 'editor' },
+  { title: 'Overview', destination: '#/', keywords: 'home start now incidents' },
+  { title: 'Tasks', destination: '#/tasks', keywords: 'list' },
+  { title: 'Jobs', destination: '#/jobs', keywords: 'types queues' },
+  { title: 'Runs', destination: '#/runs', keywords: 'executions' },
+  { title: 'Failing tasks', destination: taskListUrl({ health: 'failing' }), keywords: 'errors' },
+  { title: 'Failures', destination: '#/failed', keywords: 'errors dead letters retry' },
+  { title: 'Missed', destination: '#/missed', keywords: 'skipped' },
+  { title: 'Targets', destination: '#/targets', keywords: 'hosts latency' },
+  { title: 'Workers', destination: '#/workers', keywords: 'receivers' },
+  { title: 'Limits', destination: '#/limits', keywords: 'concurrency rate' },
+  { title: 'Calendars', destination: '#/calendars', keywords: 'holidays' },
+  { title: 'Cluster', destination: '#/cluster', keywords: 'members nodes leader' },
+  { title: 'Debugger', destination: './debug', keywords: 'trace' },
+  { title: 'Pause all scheduling', destination: pauseScheduling, keywords: 'stop', role: 'operator' },
+  { title: 'Resume all scheduling', destination: resumeScheduling, keywords: 'start continue', role: 'operator' },
 ];
 
 /** Returns the pages and actions that have a word starting with each search term. Empty text matches all of them. */
 export function searchPagesAndActions(text: string, role: Role | null): readonly SearchResult[] {
   const terms = text.toLowerCase().split(/\s+/);
-  return STATIC_ENTRIES.filter((entry) => role !== null && hasRole(role, entry.role))
+  return STATIC_ENTRIES.filter((entry) => role !== null && hasRole(role, entry.role ?? 'viewer'))
     .filter(({ title, keywords }) => {
       const entryWords = `${title} ${keywords}`.toLowerCase().split(' ');
       return terms.every((word) => entryWords.some((one) => one.startsWith(word)));
     })
-    .map(({ kind, title, destination }) => ({ id: `entry-${title}`, kind, title, detail: '', destination }));
+    .map(({ title, destination, role: required }) => {
+      const kind = required === undefined ? 'Page' : 'Action';
+      return { id: `entry-${title}`, kind, title, detail: '', destination };
+    });
 }
 
 type MatchedTask = Pick<

@@ -9,7 +9,7 @@ import { areShortcutsOn, isTyping } from '../components/keyboard-help.tsx';
 import { escapeBidiOverrides } from '../components/names.ts';
 import { scopePath } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
-import { useRole, useUser } from '../components/permission.tsx';
+import { useUser } from '../components/permission.tsx';
 import type { PageContext } from '../page.ts';
 import { registerSearchOpener } from './open-search.ts';
 import { type SearchResults, searchTasksAndRuns } from './query.ts';
@@ -74,7 +74,7 @@ function SearchDialog({ page, initialText, onSelect, onClose }: SearchDialogProp
   const [typed, setTyped] = useState(initialText);
   const text = typed.trim();
   const { results: tasks, isTruncated, isBusy, problem } = useSearchResults(page, text);
-  const results = [...tasks, ...searchPagesAndActions(text, useRole())];
+  const results = [...tasks, ...searchPagesAndActions(text, useUser()?.role ?? null)];
   const [picked, pick] = useState<string | null>(null);
   const [isEnterPending, setEnterPending] = useState(false);
   const at = Math.max(
