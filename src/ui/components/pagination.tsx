@@ -8,17 +8,17 @@ export interface PagePosition {
   readonly forward: (cursor: string) => void;
 }
 
+export const toPagePosition = (cursors: PageCursors, navigate: (to: PageCursors) => void): PagePosition => ({
+  cursor: cursors.at(-1) ?? null,
+  back: () => navigate(cursors.slice(0, -1)),
+  forward: (cursor) => navigate([...cursors, cursor]),
+});
+
 /** Returns the position in a list whose cursors are stored in the page URL. */
-export function getPagePosition(listUrl: string, cursors: PageCursors): PagePosition {
-  const navigate = (to: PageCursors): void => {
+export const getPagePosition = (listUrl: string, cursors: PageCursors): PagePosition =>
+  toPagePosition(cursors, (to) => {
     location.hash = paginatedUrl(listUrl, to);
-  };
-  return {
-    cursor: cursors.at(-1) ?? null,
-    back: () => navigate(cursors.slice(0, -1)),
-    forward: (cursor) => navigate([...cursors, cursor]),
-  };
-}
+  });
 
 export interface PaginationProps {
   readonly position: PagePosition;

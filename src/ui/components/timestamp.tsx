@@ -38,17 +38,10 @@ export function Timestamp({ at, full = false, format = formatRelativeTime }: Tim
   if (at === null) return <span class="quiet">–</span>;
   const atMs = Date.parse(at);
   const exact = formatDateTimeWithZone(atMs);
-  if (!full) {
-    return (
-      <time dateTime={at} title={exact}>
-        {format(atMs, nowMs)}
-      </time>
-    );
-  }
   return (
-    <time dateTime={at} title={at} class="instant">
+    <time dateTime={at} title={full ? at : exact} class={full ? 'instant' : undefined}>
       {format(atMs, nowMs)}
-      <span class="quiet small">{exact}</span>
+      {full ? <span class="quiet small">{exact}</span> : null}
     </time>
   );
 }

@@ -134,11 +134,10 @@ export function CalendarPage({ page, name }: { readonly page: PageContext; reado
 }
 
 function CalendarDetails({ calendar }: { readonly calendar: Calendar }) {
-  const today = getToday();
   const ranges = rangesOf(calendar);
   const nextDay = nextDayOf(calendar);
   const [year, setYear] = useState(yearOf(nextDay ?? calendar.last_day));
-  const { tone } = describeExpiry(calendar.last_day, today);
+  const { tone } = describeExpiry(calendar.last_day, getToday());
   const isInYear = ({ from, through }: DayRange): boolean => yearOf(from) <= year && year <= yearOf(through);
   const inYear = ranges.filter(isInYear);
   const workdays = (calendar.workdays ?? []).map(parseDayRange);
@@ -184,28 +183,24 @@ function CalendarDetails({ calendar }: { readonly calendar: Calendar }) {
       />
       <Panel title={`Excluded days in ${year}`} icon={CalendarDays} actions={yearButtons}>
         {inYear.length === 0 ? <p class="card-body quiet">None.</p> : null}
-        <DayList items={inYear.map(withNames('day_off'))} today={today} />
+        <DayList items={inYear.map(withNames('day_off'))} />
       </Panel>
       {workdaysInYear.length === 0 ? null : (
         <Panel title={`Extra workdays in ${year}`} icon={Briefcase}>
-          <DayList items={workdaysInYear.map(withNames('workday'))} today={today} />
+          <DayList items={workdaysInYear.map(withNames('workday'))} />
         </Panel>
       )}
       {omitted.length === 0 ? null : (
         <Panel title={`Omitted events in ${year}`} icon={CalendarOff}>
-          <DayList items={omitted} today={today} />
+          <DayList items={omitted} />
         </Panel>
       )}
     </>
   );
 }
 
-interface DayListProps {
-  readonly items: readonly { readonly range: DayRange; readonly label: string }[];
-  readonly today: string;
-}
-
-function DayList({ items, today }: DayListProps) {
+function DayList({ items }: { readonly items: readonly { readonly range: DayRange; readonly label: string }[] }) {
+  const today = getToday();
   return (
     <ul class="day-list">
       {items.map(({ range, label }) => (

@@ -122,7 +122,7 @@ export function JobList({ page }: { readonly page: PageContext }) {
       />
       {isSchedulingPaused ? <SchedulingPausedAlert /> : null}
       <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
-      <Fetched state={state} lines={6} empty={({ items, partial }) => items.length === 0 && !partial && NO_JOBS}>
+      <Fetched state={state} empty={({ items, partial }) => items.length === 0 && !partial && NO_JOBS}>
         {({ items, partial, truncated }) => (
           <>
             {partial ? <p class="quiet small">Not all jobs have been counted. The numbers are lower bounds.</p> : null}

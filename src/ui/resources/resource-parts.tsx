@@ -8,9 +8,8 @@ import { Fetched } from '../components/fetched.tsx';
 import type { KeyFigure } from '../components/key-figures.tsx';
 import { formatCount } from '../components/numbers.ts';
 import { Panel } from '../components/panel.tsx';
-import { formatDateTimeWithZone } from '../components/relative-time.ts';
 import { type Column, Table } from '../components/table.tsx';
-import { useNow } from '../components/timestamp.tsx';
+import { Timestamp } from '../components/timestamp.tsx';
 import { limitUrl, targetUrl } from '../route.ts';
 import { getBlockingLimit, mergeQueues } from './merge-queues.ts';
 import { describeBlocker } from './resource-labels.ts';
@@ -45,16 +44,9 @@ export function countColumn<Row>(
 }
 
 /** Shows the time that has passed since an instant. */
-export function Age({ since }: { readonly since: string | null }) {
-  const nowMs = useNow();
-  if (since === null) return <Missing />;
-  const sinceMs = Date.parse(since);
-  return (
-    <time dateTime={since} title={formatDateTimeWithZone(sinceMs)}>
-      {formatWholeSeconds(nowMs - sinceMs)}
-    </time>
-  );
-}
+export const Age = ({ since }: { readonly since: string | null }) => (
+  <Timestamp at={since} format={(sinceMs, nowMs) => formatWholeSeconds(nowMs - sinceMs)} />
+);
 
 interface Backlog {
   readonly queued: number | null;

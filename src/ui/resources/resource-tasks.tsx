@@ -7,7 +7,7 @@ import { Button } from '../components/button.tsx';
 import { Fetched } from '../components/fetched.tsx';
 import { HealthBadge } from '../components/health-badge.tsx';
 import { scopePath } from '../components/namespace.tsx';
-import { Pagination } from '../components/pagination.tsx';
+import { Pagination, toPagePosition } from '../components/pagination.tsx';
 import { Panel } from '../components/panel.tsx';
 import { type Column, Table } from '../components/table.tsx';
 import { TaskLink } from '../components/task-name.tsx';
@@ -46,18 +46,14 @@ interface ResourceTasksProps {
 /** Lists the tasks that use a target, a limit or a calendar. */
 export function ResourceTasks({ page, namespace, filter, isUser = () => true }: ResourceTasksProps) {
   const [{ state, cursors }, setView] = useState({ state: 'scheduled', cursors: [] as readonly string[] });
-  const cursor = cursors.at(-1) ?? null;
+  const position = toPagePosition(cursors, (to) => setView({ state, cursors: to }));
+  const { cursor } = position;
   const { value, problem, current } = useFetch<TaskListWithRuns>(
     page.client,
     scopePath(namespace, 'v1/tasks'),
     { notifications: 'false', ...filter, state, cursor, order: 'newest', limit: PAGE_SIZE, runs: RECENT_RUNS },
     REFRESH_INTERVAL_MS,
   );
-  const position = {
-    cursor,
-    back: () => setView({ state, cursors: cursors.slice(0, -1) }),
-    forward: (next: string) => setView({ state, cursors: [...cursors, next] }),
-  };
   const stateButtons = Object.entries(STATE_LABELS).map(([name, label]) => (
     <Button key={name} kind="chip" pressed={name === state} onClick={() => setView({ state: name, cursors: [] })}>
       {label}

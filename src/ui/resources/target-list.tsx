@@ -11,7 +11,7 @@ import type { PageContext } from '../page.ts';
 import { targetUrl } from '../route.ts';
 import { describeCondition, formatPath, HTTP_TERMS, isSlow, JOB_TERMS, type TargetTerms } from './resource-labels.ts';
 import { Blocker, countColumn, FetchStatus, OLDEST_COLUMN, SlotUsage } from './resource-parts.tsx';
-import { Condition, hasNoWorker, latencyColumn, Since, useTargetStats } from './target-stats.tsx';
+import { Condition, hasNoWorker, latencyColumn, useTargetStats } from './target-stats.tsx';
 import { WorkerProcesses } from './worker-processes.tsx';
 
 const TONES_WORST_FIRST = ['bad', 'warn', 'idle', 'good'];
@@ -86,13 +86,8 @@ const KINDS = {
 export function TargetList({ page, kind }: { readonly page: PageContext; readonly kind: keyof typeof KINDS }) {
   const { title, icon, terms, description, hint } = KINDS[kind];
   const label = `${terms.target}s`;
-  const { state, windowButtons } = useTargetStats(page);
+  const { state, note, windowButtons } = useTargetStats(page, terms);
   const rows = state.value?.items.filter(({ target }) => (parseWorkerTarget(target) !== null) === (kind === 'workers'));
-  const note = (
-    <>
-      {terms.requests.toLowerCase()} of all nodes <Since at={state.value?.since ?? null} />
-    </>
-  );
   return (
     <>
       <PageHeader title={title} description={description} />

@@ -27,23 +27,18 @@ import { WorkerProcesses } from './worker-processes.tsx';
 
 /** The page of one origin or worker. */
 export function TargetPage({ page, target }: { readonly page: PageContext; readonly target: string }) {
-  const { state, windowButtons } = useTargetStats(page, target);
+  const isApp = parseWorkerTarget(target) !== null;
+  const terms = isApp ? JOB_TERMS : HTTP_TERMS;
+  const { state, note, windowButtons } = useTargetStats(page, terms, target);
   const namespace = useSelectedNamespace();
   const canInspect = useUser()?.namespace === null;
   const [usage] = state.value?.items ?? [];
   const since = state.value?.since ?? null;
-  const isApp = parseWorkerTarget(target) !== null;
   // The statistics of attempts omit notifications, so only the relay's queue is known.
   const isRelay = target === MAIL_TARGET;
-  const terms = isApp ? JOB_TERMS : HTTP_TERMS;
   const pathsTitle = `${terms.latency} by ${terms.path.toLowerCase()}`;
   const parent = isApp ? { label: 'Workers', href: '#/workers' } : { label: 'Targets', href: '#/targets' };
   useTitle(formatTarget(target));
-  const note = (
-    <>
-      {terms.requests.toLowerCase()} of all nodes <Since at={since} />
-    </>
-  );
   return (
     <>
       <PageHeader

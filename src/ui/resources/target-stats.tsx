@@ -10,7 +10,7 @@ import { formatStartTime } from '../components/relative-time.ts';
 import type { Column } from '../components/table.tsx';
 import { useNow } from '../components/timestamp.tsx';
 import type { PageContext } from '../page.ts';
-import { describeCondition, isSlow } from './resource-labels.ts';
+import { describeCondition, isSlow, type TargetTerms } from './resource-labels.ts';
 import { Missing, REFRESH_INTERVAL_MS } from './resource-parts.tsx';
 
 /** What the list of targets and the page of one target share. */
@@ -19,8 +19,8 @@ const WINDOW_LABELS = { hour: 'Last hour', day: 'Last day' };
 /** The period stays selected while the user moves between the pages. */
 let lastWindow = 'hour';
 
-/** Polls the statistics of one target or of all. Also returns the buttons that select the period. */
-export function useTargetStats({ client }: PageContext, target?: string) {
+/** Polls the statistics of one target or of all. Also returns the period's note and the buttons that select it. */
+export function useTargetStats({ client }: PageContext, terms: TargetTerms, target?: string) {
   const [window, setWindow] = useState(lastWindow);
   const query = { target, window, namespace: useSelectedNamespace() || undefined };
   const state = useFetch<TargetStatsResponse>(client, 'v1/targets/stats', query, REFRESH_INTERVAL_MS);
@@ -33,7 +33,12 @@ export function useTargetStats({ client }: PageContext, target?: string) {
       {label}
     </Button>
   ));
-  return { state, windowButtons };
+  const note = (
+    <>
+      {terms.requests.toLowerCase()} of all nodes <Since at={state.value?.since ?? null} />
+    </>
+  );
+  return { state, note, windowButtons };
 }
 
 export function Since({ at }: { readonly at: string | null }) {

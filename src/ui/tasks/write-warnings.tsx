@@ -24,6 +24,6 @@ export const WriteWarnings = ({ warnings, onDismiss }: WriteWarningsProps) =>
     </Alert>
   );
 
-/** Shows why the node cannot offer the repair of a broken time. */
+/** Shows why the node cannot offer the repair of a broken time, or what a repair has to omit. */
 export const AdviceWarnings = ({ warnings = [] }: { readonly warnings: readonly string[] | undefined }) =>
   warnings.map((warning) => <Alert key={warning} kind="warn" title={formatSentence(warning)} />);

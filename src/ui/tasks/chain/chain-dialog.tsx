@@ -6,7 +6,7 @@ import { Button } from '../../components/button.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { escapeBidiOverrides } from '../../components/names.ts';
 import { pluralize } from '../../components/numbers.ts';
-import { formatSentence } from '../write-warnings.tsx';
+import { AdviceWarnings, formatSentence } from '../write-warnings.tsx';
 import { type ChainPlan, type ChainRequest, planChainRequest, sendChainRequest } from './chain-requests.ts';
 import { type StepIdentity, useStepName } from './use-step-name.ts';
 
@@ -104,9 +104,7 @@ function Plan({ client, plan }: { readonly client: ApiClient; readonly plan: Cha
           ) : null}
         </Alert>
       )}
-      {warnings.map((warning) => (
-        <Alert key={warning} kind="warn" title={formatSentence(warning)} />
-      ))}
+      <AdviceWarnings warnings={warnings} />
     </>
   );
 }

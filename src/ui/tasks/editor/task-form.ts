@@ -75,22 +75,15 @@ interface DraftRequest {
 export function buildCreateRequest(typed: TaskForm): DraftRequest {
   const form = omitInheritedFields(typed);
   const problems = validateForm(form);
-  const { attempts, backoff, backoffMax } = DEFAULT_TASK_FORM;
-  const retry = members([
-    form.attempts === attempts ? null : ['attempts', formatNumber(form.attempts)],
-    form.backoff === backoff ? null : ['backoff', text(form.backoff.trim())],
-    form.backoffMax === backoffMax ? null : ['backoff_max', text(form.backoffMax.trim())],
-  ]);
   const tags = parseList(form.tags);
-  const headers = headerMembers(form.headers);
   const request = members([
     form.name === '' ? null : ['name', text(form.name)],
     form.key.trim() === '' ? null : ['key', text(form.key.trim())],
     tags.length === 0 ? null : ['tags', textList(tags)],
     ['schedule', text(form.schedule.trim())],
     form.timezone === '' ? null : ['timezone', text(form.timezone)],
-    ['callback', callbackMembers(form, headers.length === 0 ? null : headers)],
-    retry.length === 0 ? null : ['retry', retry],
+    ['callback', callbackMembers(form)],
+    diffRetry(form, DEFAULT_TASK_FORM),
     ...diffField('on_failure', null, toOnFailure(form)),
     ...diffPolicyFields(form, DEFAULT_TASK_FORM),
     confirmVariables(form, DEFAULT_TASK_FORM),
@@ -116,11 +109,6 @@ export function buildUpdateRequest(typed: TaskForm, stored: TaskForm): DraftRequ
     changed('headers') ? ['headers', [...written, ...removed]] : null,
     changed('body') ? ['body', parseFormBody(form).json ?? 'null'] : null,
   ]);
-  const retry = members([
-    changed('attempts') ? ['attempts', formatNumber(form.attempts)] : null,
-    changed('backoff') ? ['backoff', text(form.backoff.trim())] : null,
-    changed('backoffMax') ? ['backoff_max', text(form.backoffMax.trim())] : null,
-  ]);
   const request = members([
     changed('name') ? ['name', form.name === '' ? 'null' : text(form.name)] : null,
     changed('key') ? ['key', form.key.trim() === '' ? 'null' : text(form.key.trim())] : null,
@@ -128,13 +116,22 @@ export function buildUpdateRequest(typed: TaskForm, stored: TaskForm): DraftRequ
     changed('schedule') ? ['schedule', text(form.schedule.trim())] : null,
     changed('timezone') ? ['timezone', form.timezone === '' ? 'null' : text(form.timezone)] : null,
     callback.length === 0 ? null : ['callback', callback],
-    retry.length === 0 ? null : ['retry', retry],
+    diffRetry(form, before),
     ...diffField('on_failure', toOnFailure(before), toOnFailure(form)),
     ...diffPolicyFields(form, before),
     confirmVariables(form, before),
     changed('automaticTimeout') ? ['timeout_kind', text('explicit')] : null,
   ]);
   return { text: formatMembers(request), problems: validateForm(form, before) };
+}
+
+function diffRetry(form: TaskForm, before: TaskForm): Member | null {
+  const retry = members([
+    form.attempts === before.attempts ? null : ['attempts', formatNumber(form.attempts)],
+    form.backoff === before.backoff ? null : ['backoff', text(form.backoff.trim())],
+    form.backoffMax === before.backoffMax ? null : ['backoff_max', text(form.backoffMax.trim())],
+  ]);
+  return retry.length === 0 ? null : ['retry', retry];
 }
 
 /** A request that names `variables` may add any placeholder, so an unchanged value is sent only if it is confirmed. */
@@ -217,12 +214,13 @@ function formatMembers(given: readonly Member[], indent = ''): string {
   return `{\n${lines.join(',\n')}\n${indent}}`;
 }
 
-function callbackMembers(form: TaskForm, headers: readonly Member[] | null): readonly Member[] {
+function callbackMembers(form: TaskForm): readonly Member[] {
+  const headers = headerMembers(form.headers);
   const body = parseFormBody(form).json;
   return members([
     ['url', text(form.url.trim())],
     form.method === DEFAULT_TASK_FORM.method ? null : ['method', text(form.method)],
-    headers === null ? null : ['headers', headers],
+    headers.length === 0 ? null : ['headers', headers],
     body === null ? null : ['body', body],
   ]);
 }
