@@ -19,11 +19,7 @@ export interface Session {
 }
 
 /** The subset of the Web Storage API that the session uses. Its methods throw if the browser blocks storage. */
-export interface TokenStorage {
-  getItem(name: string): string | null;
-  setItem(name: string, value: string): void;
-  removeItem(name: string): void;
-}
+export type TokenStorage = Pick<Storage, 'getItem' | 'setItem' | 'removeItem'>;
 
 /** A message between browser tabs that keeps their sessions in sync. */
 export type TabMessage =

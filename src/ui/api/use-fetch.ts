@@ -1,8 +1,7 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
 import { setNewest } from '../../lib/collections/recent-map.ts';
 import { isBackNavigation } from '../components/scroll-position.ts';
-import type { ApiClient, QueryParams, ResponseParser } from './client.ts';
-import { serializeQuery } from './client.ts';
+import { type ApiClient, type QueryParams, type ResponseParser, serializeQuery } from './client.ts';
 import type { RequestProblem } from './problem.ts';
 
 /** The state of a GET request that is polled while its component is mounted. */
@@ -16,11 +15,7 @@ export interface FetchState<T> {
   reload(): void;
 }
 
-interface State<T> {
-  readonly value: T | null;
-  readonly problem: RequestProblem | null;
-  readonly url: string | null;
-}
+type State<T> = Pick<FetchState<T>, 'value' | 'problem'> & { readonly url: string | null };
 
 /** The retry delay after an error or a stale read. It is short, because both conditions often clear quickly. */
 const RETRY_DELAY_MS = 2_000;

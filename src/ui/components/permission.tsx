@@ -2,15 +2,13 @@ import { type ComponentChildren, createContext } from 'preact';
 import { useContext, useLayoutEffect, useState } from 'preact/hooks';
 import { hasRole, type Role } from '../../tasks/access/grant.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import type { ResponseOf } from '../api/responses.ts';
+import type { WhoAmI } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import type { PageContext } from '../page.ts';
 import { Alert } from './alert.tsx';
 import { isPerson, useGrantedNamespace } from './teams.ts';
 
 /** The permissions of the user's token. Pages use them to hide actions; the node enforces them regardless. */
-type WhoAmI = ResponseOf<'whoAmI'>;
-
 const UserContext = createContext<WhoAmI | null>(null);
 
 /** The state of the login at a proxy. `no_role`: the person is signed in, but none of their groups has a role. */
@@ -73,9 +71,6 @@ export function useHasRole(needed: Role): boolean {
   const user = useContext(UserContext);
   return user !== null && hasRole(user.role, needed);
 }
-
-/** Returns the user's role, or null until it has been fetched. */
-export const useRole = (): Role | null => useContext(UserContext)?.role ?? null;
 
 /** A link to the new task form, shown only to users who may create tasks. */
 export function NewTaskLink({ children }: { readonly children: string }) {

@@ -2,7 +2,6 @@ import { DAY_MS } from '../../lib/base/time-units.ts';
 import { formatDisplayZoneName, getDisplayZone } from './time-zone.ts';
 
 /** The units of a relative time, each with the number of them that make up the next unit. */
-
 const UNITS: readonly (readonly [ms: number, perNext: number, one: string, many: string])[] = [
   [1_000, 60, 's', 's'],
   [60_000, 60, 'min', 'min'],

@@ -143,15 +143,15 @@ const THEME_KEY = 'xcron-theme';
 function ThemeSwitch() {
   const [theme, setTheme] = useState(() => parseTheme(document.documentElement.dataset.theme));
   const Icon = THEME_ICONS[theme];
+  const next = NEXT_THEME[theme];
   const choose = (): void => {
-    const next = nextTheme(theme);
     if (next === 'system') delete document.documentElement.dataset.theme;
     else document.documentElement.dataset.theme = next;
     savePreference(THEME_KEY, next === 'system' ? null : next);
     setTheme(next);
   };
   return (
-    <Button kind="plain" onClick={choose} label={`Theme: ${theme}. Choose ${nextTheme(theme)}`}>
+    <Button kind="plain" onClick={choose} label={`Theme: ${theme}. Choose ${next}`}>
       <Icon size={15} aria-hidden="true" />
     </Button>
   );
@@ -163,8 +163,6 @@ function ThemeSwitch() {
  */
 type Theme = 'system' | 'light' | 'dark';
 
-const THEMES: readonly Theme[] = ['system', 'light', 'dark'];
-
-const nextTheme = (theme: Theme): Theme => THEMES[(THEMES.indexOf(theme) + 1) % THEMES.length] ?? 'system';
+const NEXT_THEME: Readonly<Record<Theme, Theme>> = { system: 'light', light: 'dark', dark: 'system' };
 
 const parseTheme = (text: string | null | undefined): Theme => (text === 'light' || text === 'dark' ? text : 'system');

@@ -1,10 +1,8 @@
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { ResponseOf } from '../api/responses.ts';
+import type { WhoAmI } from '../api/responses.ts';
 import { restartInNamespace, selectedNamespace } from './selected-namespace.ts';
 
 /** With single sign-on, a person can have a role in several namespaces. Each request runs under one of those roles. */
-
-type WhoAmI = ResponseOf<'whoAmI'>;
 
 /** Whether the user has signed in as a person, and not with an API token. */
 export const isPerson = (user: WhoAmI | null): boolean => user?.grants !== undefined;

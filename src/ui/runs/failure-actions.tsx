@@ -7,7 +7,7 @@ import { ProblemAlert } from '../components/alert.tsx';
 import { BatchDialog, useBatchAction } from '../components/batch-dialog.tsx';
 import { Button } from '../components/button.tsx';
 import { openDialog } from '../components/dialog.tsx';
-import { scopePath, useSelectedNamespace } from '../components/namespace.tsx';
+import { useNamespacedPath } from '../components/namespace.tsx';
 import { pluralize } from '../components/numbers.ts';
 import { useHasRole } from '../components/permission.tsx';
 import { SkeletonLines } from '../components/placeholders.tsx';
@@ -67,14 +67,9 @@ interface ActionDialogProps extends FailureActionsProps {
 /** Shows how many runs the action affects, and applies it after confirmation. */
 function ActionDialog({ client, action, filter, description, onClose, onDone }: ActionDialogProps) {
   const { verb, past, kind, effect } = ACTIONS[action];
-  const namespace = useSelectedNamespace();
+  const path = useNamespacedPath('v1/dead-letters');
   const query = { ...filter, limit: CAUSES_MAX };
-  const { value, problem: loadError } = useFetch<FailureCausesResponse>(
-    client,
-    scopePath(namespace, 'v1/dead-letters/causes'),
-    query,
-    0,
-  );
+  const { value, problem: loadError } = useFetch<FailureCausesResponse>(client, `${path}/causes`, query, 0);
   const [includesAtMostOnce, setIncludesAtMostOnce] = useState(false);
   const batches = useBatchAction();
   const [{ done, skipped }, setCounts] = useState({ done: 0, skipped: 0 });
@@ -94,11 +89,7 @@ function ActionDialog({ client, action, filter, description, onClose, onDone }: 
     let cursor: string | null = null;
     do {
       const body: string = JSON.stringify({ filter: chosen, limit: BULK_BATCH_SIZE, cursor });
-      const result = await sendWithRetries<RetryResponse>(
-        client,
-        scopePath(namespace, `v1/dead-letters/${action}`),
-        body,
-      );
+      const result = await sendWithRetries<RetryResponse>(client, `${path}/${action}`, body);
       if (!result.ok) {
         setProblem(result.problem);
         break;

@@ -5,7 +5,7 @@ import { diagnoseRuns } from '../../tasks/runs/diagnosis.ts';
 import type { LabelledTask } from '../../tasks/task-label.ts';
 import type { ApiClient } from '../api/client.ts';
 import type { RequestProblem } from '../api/problem.ts';
-import { type Execution, parseRunResponse, parseTaskResponse, type RunWithBody } from '../api/responses.ts';
+import { type Execution, parseRunResponse, parseTaskResponse } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { SchedulingPausedAlert, useSchedulingPaused } from '../cluster/scheduling-paused.tsx';
 import { ProblemAlert } from '../components/alert.tsx';
@@ -54,13 +54,7 @@ export function RunPage({ page, taskId, run }: RunPageProps) {
   const { client, events } = page;
   const path = `v1/tasks/${taskId}`;
   const task = useFetch(client, path, {}, FALLBACK_POLL_INTERVAL_MS, parseTaskResponse);
-  const fetchedRun = useFetch<RunWithBody>(
-    client,
-    `${path}/executions/${run}`,
-    {},
-    FALLBACK_POLL_INTERVAL_MS,
-    parseRunResponse,
-  );
+  const fetchedRun = useFetch(client, `${path}/executions/${run}`, {}, FALLBACK_POLL_INTERVAL_MS, parseRunResponse);
   const reload = (): void => {
     task.reload();
     fetchedRun.reload();
@@ -162,8 +156,7 @@ interface RunActionsProps {
 
 function RunActions({ client, task, execution, onDone }: RunActionsProps) {
   const { task_id, run } = execution;
-  const [isDiscarding, setDiscarding] = useState(false);
-  const [isStopping, setStopping] = useState(false);
+  const [dialog, setDialog] = useState<'discard' | 'stop' | null>(null);
   const [busy, setBusy] = useState(false);
   const [problem, setProblem] = useState<RequestProblem | null>(null);
   const isEditor = useHasRole('editor');
@@ -171,8 +164,7 @@ function RunActions({ client, task, execution, onDone }: RunActionsProps) {
   const isForced = awaitsUpstream(execution);
   const showTask = (): void => location.replace(`#/tasks/${task_id}`);
   const act = async (action: 'retry' | 'discard' | 'cancel'): Promise<void> => {
-    setDiscarding(false);
-    setStopping(false);
+    setDialog(null);
     setBusy(true);
     recoverFocus();
     const result = await client.send('POST', `v1/tasks/${task_id}/executions/${run}/${action}`);
@@ -193,12 +185,12 @@ function RunActions({ client, task, execution, onDone }: RunActionsProps) {
           <ResolveButton client={client} run={{ ...execution, task }} action="Send again" onDone={showTask} />
         ) : null}
         {isEditor && isDiscardable(execution) ? (
-          <Button disabled={busy} onClick={() => setDiscarding(true)}>
+          <Button disabled={busy} onClick={() => setDialog('discard')}>
             Discard
           </Button>
         ) : null}
         {isEditor && execution.ended_at === null ? (
-          <Button disabled={busy} onClick={() => setStopping(true)}>
+          <Button disabled={busy} onClick={() => setDialog('stop')}>
             Stop run
           </Button>
         ) : null}
@@ -208,19 +200,19 @@ function RunActions({ client, task, execution, onDone }: RunActionsProps) {
         </a>
       </div>
       <ProblemAlert problem={problem} onDismiss={() => setProblem(null)} />
-      {isStopping ? (
-        <Dialog title={`Stop run ${run}?`} onClose={() => setStopping(false)}>
+      {dialog === 'stop' ? (
+        <Dialog title={`Stop run ${run}?`} onClose={() => setDialog(null)}>
           <p>The run is cancelled and not retried. Work that it has done is not undone. Later runs start as usual.</p>
           <div class="buttons">
-            <Button onClick={() => setStopping(false)}>Keep it</Button>
+            <Button onClick={() => setDialog(null)}>Keep it</Button>
             <Button kind="danger" onClick={() => void act('cancel')}>
               Stop run
             </Button>
           </div>
         </Dialog>
       ) : null}
-      {isDiscarding ? (
-        <DiscardDialog onConfirm={() => void act('discard')} onClose={() => setDiscarding(false)} />
+      {dialog === 'discard' ? (
+        <DiscardDialog onConfirm={() => void act('discard')} onClose={() => setDialog(null)} />
       ) : null}
     </div>
   );

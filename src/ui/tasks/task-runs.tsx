@@ -1,7 +1,8 @@
 import { ChartColumn, List, Send } from 'lucide-preact';
+import { destinationOf } from '../../tasks/callbacks/destination.ts';
 import { hasTargetOutcome } from '../../tasks/runs/diagnosis.ts';
 import type { ApiClient } from '../api/client.ts';
-import { type Execution, parseRunResponse } from '../api/responses.ts';
+import { type Execution, parseRunResponse, type Task } from '../api/responses.ts';
 import { useFetch } from '../api/use-fetch.ts';
 import { TimeSeriesChart } from '../charts/time-series-chart.tsx';
 import { Fetched } from '../components/fetched.tsx';
@@ -21,24 +22,21 @@ const CHART_RUNS_MIN = 5;
 
 interface TaskRunsProps {
   readonly client: ApiClient;
-  readonly taskId: string;
-  readonly isJob: boolean;
-  readonly target: string;
+  readonly task: Task;
   /** The latest runs, newest first. */
   readonly runs: readonly Execution[];
-  readonly hasRun: boolean;
   readonly isPaused: boolean;
 }
 
-export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob, target }: TaskRunsProps) {
+export function TaskRuns({ client, task, runs, isPaused }: TaskRunsProps) {
   return (
     <>
-      <LatestAttempt client={client} runs={runs} isPaused={isPaused} isJob={isJob} />
-      <Panel title="Runs" icon={List} actions={<a href={runsUrl({ task: taskId })}>All runs</a>}>
+      <LatestAttempt client={client} task={task} runs={runs} isPaused={isPaused} />
+      <Panel title="Runs" icon={List} actions={<a href={runsUrl({ task: task.id })}>All runs</a>}>
         {runs.length === 0 ? (
-          <EmptyState title={hasRun ? 'No stored runs' : 'No runs'} />
+          <EmptyState title={task.run_count > 0 ? 'No stored runs' : 'No runs'} />
         ) : (
-          <TaskRunTable runs={runs.slice(0, countListedRuns())} target={target} />
+          <TaskRunTable runs={runs.slice(0, countListedRuns())} target={destinationOf(task).target} />
         )}
       </Panel>
       <DurationChart runs={runs} />
@@ -47,7 +45,8 @@ export function TaskRuns({ client, taskId, runs, hasRun, isPaused, isJob, target
 }
 
 /** Shows the response, the error, the progress or the result of the latest attempt. */
-function LatestAttempt({ client, runs, isPaused, isJob }: Omit<TaskRunsProps, 'taskId' | 'hasRun' | 'target'>) {
+function LatestAttempt({ client, task, runs, isPaused }: TaskRunsProps) {
+  const isJob = destinationOf(task).kind === 'worker';
   const isInformative = ({ result, report, deferred }: Execution['attempts'][number]): boolean =>
     (result !== 'withheld' || deferred !== undefined) && (result !== 'open' || report !== null);
   const execution = runs.find(({ attempts }) => attempts.some(isInformative));

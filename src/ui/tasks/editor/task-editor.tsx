@@ -44,13 +44,7 @@ import { VariablesField } from './variables-field.tsx';
 
 /** The form for a new task, either empty or copied from another task. */
 export function NewTaskPage({ page, like }: { readonly page: PageContext; readonly like: string | null }) {
-  const template = useFetch<TaskWithBody>(
-    page.client,
-    like === null ? null : `v1/tasks/${like}`,
-    {},
-    0,
-    parseTaskResponse,
-  );
+  const template = useFetch(page.client, like === null ? null : `v1/tasks/${like}`, {}, 0, parseTaskResponse);
   const namespace = useSelectedNamespace();
   if (like === null)
     return <Editor page={page} formKey="new" initial={{ ...DEFAULT_TASK_FORM, namespace }} task={null} />;
@@ -68,7 +62,7 @@ function duplicateOf(task: TaskWithBody): TaskForm {
 }
 
 export function EditTaskPage({ page, taskId }: { readonly page: PageContext; readonly taskId: string }) {
-  const fetched = useFetch<TaskWithBody>(page.client, `v1/tasks/${taskId}`, {}, 0, parseTaskResponse);
+  const fetched = useFetch(page.client, `v1/tasks/${taskId}`, {}, 0, parseTaskResponse);
   useTitle(`Edit ${isolateBidi(fetched.value ? formatTaskLabel(fetched.value) : `task ${taskId}`)}`);
   return (
     <WhenLoaded fetched={fetched}>
