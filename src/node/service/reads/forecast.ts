@@ -34,15 +34,11 @@ const TIME_SLICE_MS = 5;
 type ForecastSource = Pick<Projection, 'dueSchedules' | 'dueMinutes'>;
 type ForecastPlanner = Pick<SchedulePlanner, 'resolveCalendars'>;
 
-export type ForecastCache = ResultCache<{ readonly forecast: RunForecast; readonly durationMs: number }>;
+export type ForecastCache = ResultCache<RunForecast>;
 
 export function createForecastCache(projection: ForecastSource, clock: Clock, planner: ForecastPlanner): ForecastCache {
-  const compute = async (signal: AbortSignal) => {
-    const startedAtMs = clock.monotonicMs();
-    const forecast = await computeForecast(projection, clock.nowMs(), planner, signal);
-    return { forecast, durationMs: clock.monotonicMs() - startedAtMs };
-  };
-  return new ResultCache(clock, compute, ({ durationMs }) =>
+  const compute = (signal: AbortSignal) => computeForecast(projection, clock.nowMs(), planner, signal);
+  return new ResultCache(clock, compute, (_, durationMs) =>
     Math.max(FORECAST_TTL_MIN_MS, FORECAST_TTL_FACTOR * durationMs),
   );
 }

@@ -9,19 +9,19 @@ interface Computation<T> {
 }
 
 /**
- * Shares one computation among concurrent callers, and keeps its result for a time that depends on the result. The
- * computation is aborted only when all of its callers have aborted.
+ * Shares one computation among concurrent callers, and keeps its result for a time that depends on the result and on
+ * how long it took. The computation is aborted only when all of its callers have aborted.
  */
 export class ResultCache<T> {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #compute: (signal: AbortSignal) => Promise<T>;
-  readonly #ttlMsOf: (result: T) => number;
+  readonly #ttlMsOf: (result: T, durationMs: number) => number;
   #latest: Computation<T> | null = null;
 
   constructor(
     clock: Pick<Clock, 'monotonicMs'>,
     compute: (signal: AbortSignal) => Promise<T>,
-    ttlMsOf: (result: T) => number,
+    ttlMsOf: (result: T, durationMs: number) => number,
   ) {
     this.#clock = clock;
     this.#compute = compute;
@@ -49,12 +49,14 @@ export class ResultCache<T> {
 
   #start(): Computation<T> {
     const controller = new AbortController();
+    const startedAtMs = this.#clock.monotonicMs();
     const result = this.#compute(controller.signal);
     const computation = { result, controller, callers: 0, untilMs: Number.POSITIVE_INFINITY };
     this.#latest = computation;
     result.then(
       (value) => {
-        computation.untilMs = this.#clock.monotonicMs() + this.#ttlMsOf(value);
+        const endedAtMs = this.#clock.monotonicMs();
+        computation.untilMs = endedAtMs + this.#ttlMsOf(value, endedAtMs - startedAtMs);
       },
       () => this.#discard(computation),
     );

@@ -1,4 +1,4 @@
-import { isInScope, pickAccessScope } from '../../../tasks/access/access-scope.ts';
+import { isInScope } from '../../../tasks/access/access-scope.ts';
 import type { AccessScope } from '../../../tasks/decide/command.ts';
 import type { BackfillSpan, Execution } from '../../../tasks/execution.ts';
 import type { Task, TaskId } from '../../../tasks/task.ts';
@@ -14,6 +14,7 @@ import {
 } from '../../../tasks/upstream/forecast.ts';
 import { readRuns, UpstreamReader } from '../../leader/upstream/upstream-reader.ts';
 import { defineRead, type ReadContext } from './definition.ts';
+import { mergeScope } from './scope-rules.ts';
 
 interface TrialParams extends AccessScope {
   /** The steps of the chain, upstream tasks first. */
@@ -31,16 +32,10 @@ const CHECK_BATCH_SIZE = 25;
 /** Forecasts of the runs that a request would create, from the same facts as the leader's checks. */
 export const RUN_FORECAST_READS = {
   /** For each step, the key of a task outside the chain that keeps it from starting, or null. */
-  trialForecast: defineRead({
-    query: forecastTrial,
-    scope: (params, scope, query) => query({ ...params, ...pickAccessScope(scope) }),
-  }),
+  trialForecast: defineRead({ query: forecastTrial, scope: mergeScope }),
 
   /** For each backfill, the due times that can start if the backfills before it succeed. */
-  backfillForecast: defineRead({
-    query: forecastBackfills,
-    scope: (params, scope, query) => query({ ...params, ...pickAccessScope(scope) }),
-  }),
+  backfillForecast: defineRead({ query: forecastBackfills, scope: mergeScope }),
 };
 
 async function forecastTrial(params: TrialParams, context: ReadContext): Promise<ReadonlyMap<TaskId, string | null>> {

@@ -37,6 +37,11 @@ export function narrowFilter<Params extends { readonly filter: TaskFilter }, Val
   return query({ ...params, filter });
 }
 
+/** For a read whose parameters extend `AccessScope`. */
+export function mergeScope<Params, Value>(params: Params, scope: CallerScope, query: (params: Params) => Value): Value {
+  return query({ ...params, ...pickAccessScope(scope) });
+}
+
 /** These statistics know no tags, so their routes refuse a caller that is scoped to tags. */
 export function narrowToNamespace<Params extends { readonly namespace?: string }, Value>(
   params: Params,

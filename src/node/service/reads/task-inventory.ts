@@ -38,16 +38,12 @@ const TTL_FACTOR = 20;
 const CACHED_SCOPES_MAX = 64;
 
 type TaskSource = Pick<Projection, 'listTaskSummaries'>;
-
-interface TimedScan {
-  readonly inventory: TaskInventory;
-  readonly ttlMs: number;
-}
+type InventoryScan = TaskInventory & { readonly scanned: number };
 
 export class TaskInventoryCache {
   readonly #projection: TaskSource;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #byScope = new Map<string, ResultCache<TimedScan>>();
+  readonly #byScope = new Map<string, ResultCache<InventoryScan>>();
 
   constructor(projection: TaskSource, clock: Pick<Clock, 'monotonicMs'>) {
     this.#projection = projection;
@@ -60,22 +56,17 @@ export class TaskInventoryCache {
       this.#byScope.get(key) ??
       new ResultCache(
         this.#clock,
-        (shared) => this.#scan(scope, shared),
-        ({ ttlMs }) => ttlMs,
+        (shared) => scanTasks(this.#projection, scope, shared),
+        ({ scanned }, durationMs) => (scanned > PAGE_SIZE ? TTL_FACTOR * durationMs : 0),
       );
     if (this.#byScope.size >= CACHED_SCOPES_MAX) this.#byScope.clear();
     this.#byScope.set(key, cache);
-    return (await cache.read(signal)).inventory;
-  }
-
-  async #scan(scope: InventoryScope, signal: AbortSignal): Promise<TimedScan> {
-    const startedAtMs = this.#clock.monotonicMs();
-    const { scanned, ...inventory } = await scanTasks(this.#projection, scope, signal);
-    return { inventory, ttlMs: scanned > PAGE_SIZE ? TTL_FACTOR * (this.#clock.monotonicMs() - startedAtMs) : 0 };
+    const { scanned: _, ...inventory } = await cache.read(signal);
+    return inventory;
   }
 }
 
-async function scanTasks(projection: TaskSource, scope: InventoryScope, signal: AbortSignal) {
+async function scanTasks(projection: TaskSource, scope: InventoryScope, signal: AbortSignal): Promise<InventoryScan> {
   const namespaces = new Map<string, number>();
   const limits = new Map<string, number>();
   const calendars = new Map<string, number>();
