@@ -7,9 +7,9 @@ import { isCorruptionError, type LogStore } from '../../store/log/log-store.ts';
 import { copySparseFile } from '../../store/sparse-file.ts';
 import type { Projection } from '../../store/state/projection.ts';
 import { enableWalInHeader } from '../../store/state/projection-copy.ts';
-import type { LostTasks } from '../../store/state/projection-repair.ts';
 import {
   findRebuildSource,
+  type LostTasks,
   quarantineStateFile,
   readLostTasks,
   recordLostTasks,

@@ -1,5 +1,4 @@
-import type { MachineHost } from '../../../machines/host.ts';
-import { createHostedActor, runToCompletion, trackSteps } from '../../../machines/host.ts';
+import { createHostedActor, type MachineHost, runToCompletion, trackSteps } from '../../../machines/host.ts';
 import { stateTransferMachine } from '../../../machines/state-transfer.ts';
 import { type Clock, sleep } from '../../lib/base/clock.ts';
 import type { RaftCore } from '../../raft/core.ts';

@@ -55,17 +55,8 @@ export async function verifyState(dataDirectory: string, progress: (text: string
   const { appliedIndex: index, recorded } = rows;
   if (!rows.isIntact) return { kind: 'rows-damaged', index, damagedRows: rows.corruptRows, examples: rows.examples };
   using log = closing(openLogStore(directory, { verifyFrom: 1 }));
-  return await compare(log, dataDirectory, { index, recorded }, progress);
-}
-
-async function compare(
-  log: LogStore,
-  dataDirectory: string,
-  { index, recorded }: { readonly index: LogIndex; readonly recorded: string },
-  progress: (text: string) => void,
-): Promise<VerifyReport> {
   assertLogReachesState(dataDirectory, index, log.lastIndex);
-  return withTempDir(join(tmpdir(), 'xcron-verify-'), async (workDir) => {
+  return await withTempDir(join(tmpdir(), 'xcron-verify-'), async (workDir) => {
     const rebuiltFrom = await prepareBaseState(log, dataDirectory, workDir, index);
     if (rebuiltFrom === null) return { kind: 'out-of-reach', index, logBegins: log.base.index + 1 };
     const projection = await openProjection({ directory: workDir, clock: systemClock });

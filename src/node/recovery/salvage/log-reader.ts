@@ -5,7 +5,7 @@ import { areBothSlotsIntact, readGuard } from '../../../store/log/guard-file.ts'
 import { computeEntryChecksum, decodeLogBase, EMPTY_LOG_CHECKSUM } from '../../../store/log/log-rows.ts';
 import { scanWal } from '../../../store/log/wal-scan.ts';
 import type { GroupPaths } from '../../../store/store-layout.ts';
-import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
+import { openSqlitePages, type PageImage, type SqlitePages } from './sqlite-pages.ts';
 import { readPageRows, type SqliteValue } from './sqlite-rows.ts';
 
 /** What was found at one index of a log that may be corrupt anywhere. */
@@ -47,16 +47,16 @@ interface Row {
  */
 export function openSalvagedLog(paths: GroupPaths): SalvagedLog {
   const pages = openSqlitePages(paths.log);
-  const found = scanPages(pages);
+  const rows = scanRows(pages);
   const guard = readGuard(paths.guard);
   const writtenIndex = guard.kind === 'read' ? guard.record.lastIndex : 0;
-  found.checksums.set(0, EMPTY_LOG_CHECKSUM);
-  if (guard.kind === 'read') found.checksums.set(writtenIndex, guard.record.checksum);
+  rows.checksums.set(0, EMPTY_LOG_CHECKSUM);
+  if (guard.kind === 'read') rows.checksums.set(writtenIndex, guard.record.checksum);
   /** The highest index of an entry that no adjacent entry confirms. */
   let unconfirmedIndex = 0;
   return {
     after: (index) =>
-      walkChain(index, createRowReader(pages, found), writtenIndex, (one) => {
+      walkChain(index, rows, writtenIndex, (one) => {
         unconfirmedIndex = Math.max(unconfirmedIndex, one);
       }),
     // After a power failure, the guard file may be a second old. An entry beyond a lost page then shows that more was
@@ -75,22 +75,14 @@ function areFilesIntact({ wal }: GroupPaths, pages: SqlitePages): boolean {
   return (!existsSync(wal) || scanWal(wal).kind === 'whole') && pages.hasAllPages();
 }
 
-interface PageLocation {
-  readonly page: number;
-  readonly age: number;
-}
-interface PageScan {
-  /** The pages in which each entry was found, oldest version first. */
-  readonly locations: ReadonlyMap<LogIndex, readonly PageLocation[]>;
-  /** Checksums known from other sources, for the start and the end of the log. */
-  readonly checksums: Map<LogIndex, number>;
-  /** The log was compacted up to this entry. */
-  readonly baseIndex: LogIndex;
-}
+type RowReader = ReturnType<typeof scanRows>;
 
-function scanPages(pages: SqlitePages): PageScan {
-  const locations = new Map<LogIndex, PageLocation[]>();
+function scanRows(pages: SqlitePages) {
+  /** The pages in which each entry was found, oldest version first. */
+  const locations = new Map<LogIndex, Omit<PageImage, 'bytes'>[]>();
+  /** Checksums known from sources other than the rows, for the start and the end of the log. */
   const checksums = new Map<LogIndex, number>();
+  /** The log was compacted up to this entry. */
   let baseIndex = 0;
   for (const image of pages.allVersions()) {
     const { page, age } = image;
@@ -108,21 +100,8 @@ function scanPages(pages: SqlitePages): PageScan {
       else if (index > 0 && page !== 1) locations.set(index, [{ page, age }]);
     }
   }
-  return { locations, checksums, baseIndex };
-}
 
-interface RowReader {
-  readonly indexes: readonly LogIndex[];
-  readonly baseIndex: LogIndex;
   /** All versions of an entry, newest first. */
-  at(index: LogIndex): Generator<Row>;
-  /** The entry's checksum, if it is known from a source other than its row. */
-  known(index: LogIndex): number | undefined;
-  /** All candidate checksums of the entry, whether or not its row is intact. */
-  checksumsAt(index: LogIndex): readonly number[];
-}
-
-function createRowReader(pages: SqlitePages, { locations, checksums, baseIndex }: PageScan): RowReader {
   function* at(index: LogIndex): Generator<Row> {
     for (const { page, age } of (locations.get(index) ?? []).toReversed()) {
       const bytes = pages.read(page, age);
@@ -137,8 +116,9 @@ function createRowReader(pages: SqlitePages, { locations, checksums, baseIndex }
     indexes: [...locations.keys()].sort((a, b) => a - b),
     baseIndex,
     at,
-    known: (index) => checksums.get(index),
-    checksumsAt(index) {
+    checksums,
+    /** All candidate checksums of the entry, whether or not its row is intact. */
+    checksumsAt(index: LogIndex): readonly number[] {
       const known = checksums.get(index);
       return known === undefined ? [...new Set([...at(index)].map(({ checksum }) => checksum))] : [known];
     },
@@ -217,7 +197,7 @@ function verifyEntry(index: LogIndex, links: readonly number[], term: Term, rows
   if (newest === undefined) return { newest, isIndexConfirmed: false };
   const { entry, checksum } = newest;
   const isConfirmed = (one: number): boolean =>
-    rows.known(index) === one ||
+    rows.checksums.get(index) === one ||
     [...rows.at(index + 1)].some((next) => computeEntryChecksum(one, next.entry) === next.checksum);
   const confirmed = links.map((link) => computeEntryChecksum(link, entry)).find(isConfirmed);
   if (confirmed !== undefined) return { intact: { entry, checksum: confirmed }, newest, isIndexConfirmed: true };

@@ -1,14 +1,12 @@
 import { findCalendar } from '../../../schedule/calendars/calendars.ts';
 import type { Projection } from '../../../store/state/projection.ts';
 import type { EntityStore, StateMeta } from '../../../tasks/entities.ts';
-import { applyTaskCommand } from '../../../tasks/evolve/evolve-task.ts';
-import { ENTRY_VERSION } from '../../../tasks/log/entry-version.ts';
 import { encodeDeadlineRowKey, storeSuccessDeadline } from '../../../tasks/notifications/monitored-tasks.ts';
 import { nextDeadlineWatch } from '../../../tasks/notifications/success-deadline.ts';
 import type { StateKindName } from '../../../tasks/state-kinds.ts';
 import type { Task } from '../../../tasks/task.ts';
 import { createCalendarPlanner, schedulePlanner } from '../../scheduler/schedule-planner.ts';
-import { iterateTasks, RESCUE_ACTOR, type SalvageResult, type TaskIdAndName } from './replay.ts';
+import { iterateTasks, pauseTask, type SalvageResult, type TaskIdAndName } from './replay.ts';
 import { markAllUnverified, type StateLoss } from './state-losses.ts';
 
 /** Makes a rescued state safe to restore: nothing may run, or grant access, on the basis of lost settings. */
@@ -48,10 +46,8 @@ export async function applySafeguards(projection: Projection, salvaged: SalvageR
     const isRebuilt = rebuildExpectation(entities, task);
     if (isRebuilt) rebuiltExpectations += 1;
     if (missing.length > 0) blocked.push({ taskId, name: definition.name, missing });
-    if (missing.length > 0 && task.state === 'scheduled') {
-      const atMs = entities.meta().logTimeMs;
-      entities.putTask(applyTaskCommand(task, 'PAUSE', { type: 'TaskPaused', by: RESCUE_ACTOR, atMs }, ENTRY_VERSION));
-    } else if (!isRebuilt) continue;
+    if (missing.length > 0 && task.state === 'scheduled') pauseTask(entities, task);
+    else if (!isRebuilt) continue;
     projection.markApplied(projection.appliedIndex + 1);
     await projection.waitForCapacity();
   }

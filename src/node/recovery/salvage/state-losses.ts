@@ -11,7 +11,7 @@ export interface StateLoss {
   readonly names: readonly string[];
 }
 
-export interface Corruption {
+interface Corruption {
   /** The lost parts of the settings row, or null if the row cannot be verified. */
   readonly lostSettings: readonly SettingsPart[] | null;
   readonly lostKeys: readonly string[];

@@ -23,9 +23,9 @@ import { newerFormatError, STORE_FORMAT_VERSION } from '../../../store/store-for
 import { EMPTY_META, type IdempotencyRecord, type StateMeta } from '../../../tasks/entities.ts';
 import type { Execution } from '../../../tasks/execution.ts';
 import { parseTaskId, type Task, type TaskId, type TaskState } from '../../../tasks/task.ts';
-import { openSqlitePages, type SqlitePages } from './sqlite-pages.ts';
+import { openSqlitePages, type PageImage, type SqlitePages } from './sqlite-pages.ts';
 import { findFreePages, readPageRows, type SqliteValue } from './sqlite-rows.ts';
-import { type Corruption, listStateLosses, type StateLoss } from './state-losses.ts';
+import { listStateLosses, type StateLoss } from './state-losses.ts';
 
 /** The readable content of a state file or snapshot that may be corrupt anywhere. */
 export interface SalvagedState {
@@ -131,13 +131,12 @@ export async function openSalvagedState(file: string, tempFile: string): Promise
       clusterId: record?.clusterId as ClusterId | undefined,
       async findLosses() {
         const lostKeys = isSumOf(sum) ? [] : await findLostKeys(pages, database);
-        const corruption: Corruption = {
+        return listStateLosses({
           lostSettings: lost,
           lostKeys,
           hasLostRuns: corruptRows.executions > 0,
           hasUnknownRows: !isComplete || corruptRows.keys > lostKeys.length,
-        };
-        return listStateLosses(corruption);
+        });
       },
       ...createReaders(database),
       findIncomplete: () => findIncompleteTasks(pages, database),
@@ -173,26 +172,27 @@ const DOCUMENT_PREFIXES: readonly (readonly [beginning: string, kind: Kind])[] =
   ['{"fingerprint":', 'key'],
 ];
 
-interface CollectedRows {
-  /** The sum of the hashes of all intact rows. */
-  readonly sum: bigint;
-  /** The sum of the hashes that are stored with corrupt rows. */
-  readonly corruptSum: bigint;
-  readonly corruptRows: { readonly executions: number; readonly keys: number };
-  /** The content of the table `meta`, and the record if this is a backup. */
-  readonly metaValues: ReadonlyMap<string, string>;
+/** Iterates over the pages that are in use, and yields to the event loop regularly. */
+async function* iterateUsedPages(pages: SqlitePages): AsyncGenerator<PageImage> {
+  const free = findFreePages(pages);
+  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
+  for (const image of pages.current()) {
+    await yieldIfNeeded();
+    if (!free.has(image.page)) yield image;
+  }
 }
 
 /**
  * Collects the rows of all pages. Rows are recognized by content rather than by table, because the mapping of pages to
  * tables may be corrupt.
  */
-async function collectRows(pages: SqlitePages, database: Database.Database): Promise<CollectedRows> {
-  const free = findFreePages(pages);
+async function collectRows(pages: SqlitePages, database: Database.Database) {
+  /** The content of the table `meta`, and the record if this is a backup. */
   const metaValues = new Map<string, string>();
   const put = createRowUpserter(database);
-  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
+  /** The sum of the hashes of all intact rows. */
   let sum = 0n;
+  /** The sum of the hashes that are stored with corrupt rows. */
   let corruptSum = 0n;
   const corruptRows = { executions: 0, keys: 0 };
   const countCorrupt = (rowId: bigint | null, first: unknown, stored: bigint): void => {
@@ -202,9 +202,7 @@ async function collectRows(pages: SqlitePages, database: Database.Database): Pro
   };
   const putHead = database.prepare('INSERT INTO heads VALUES (?, ?, ?, ?)');
   const putPart = database.prepare('INSERT OR IGNORE INTO parts VALUES (?, ?, ?)');
-  for (const image of pages.current()) {
-    await yieldIfNeeded();
-    if (free.has(image.page)) continue;
+  for await (const image of iterateUsedPages(pages)) {
     for (const row of readPageRows(image, pages)) {
       const values = row.values() ?? [];
       const [first, second] = values;
@@ -234,6 +232,7 @@ async function collectRows(pages: SqlitePages, database: Database.Database): Pro
       else countCorrupt(row.rowId, first, stored);
     }
   }
+  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
   for (const row of joinSplitRuns(database)) {
     await yieldIfNeeded();
     const key = formatRunKey(String(row.id) as TaskId, row.run);
@@ -263,12 +262,8 @@ function* joinSplitRuns(database: Database.Database): Generator<FoundRow> {
 /** Lists the keys that the index `keys_by_expiry` contains, but for which no intact row was found. */
 async function findLostKeys(pages: SqlitePages, database: Database.Database): Promise<readonly string[]> {
   const select = database.prepare<[string]>("SELECT 1 FROM found WHERE kind = 'key' AND id = ?");
-  const free = findFreePages(pages);
-  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
   const lost = new Set<string>();
-  for (const image of pages.current()) {
-    await yieldIfNeeded();
-    if (free.has(image.page)) continue;
+  for await (const image of iterateUsedPages(pages)) {
     for (const row of readPageRows(image, pages)) {
       const [expiresAt, key, ...rest] = row.rowId === null ? (row.values() ?? []) : [];
       const isIndexEntry = typeof expiresAt === 'bigint' && typeof key === 'string' && rest.length === 0;
@@ -411,7 +406,6 @@ async function findIncompleteTasks(
   database: Database.Database,
 ): Promise<readonly IncompleteTask[]> {
   const { has } = createReaders(database);
-  const free = findFreePages(pages);
   const incomplete = new Map<bigint, IncompleteTask>();
   const record = (id: bigint, more: Partial<IncompleteTask>): void => {
     // Such an id comes from corrupt data.
@@ -421,11 +415,9 @@ async function findIncompleteTasks(
     if (before !== undefined || !has(taskId))
       incomplete.set(id, { taskId, name: null, state: null, ...before, ...more });
   };
-  const yieldIfNeeded = createPeriodicYield(FLUSH_TIME_BUDGET_MS);
-  for (const image of pages.current()) {
-    await yieldIfNeeded();
+  for await (const image of iterateUsedPages(pages)) {
     // The first page contains the list of tables.
-    if (free.has(image.page) || image.page === 1) continue;
+    if (image.page === 1) continue;
     for (const row of readPageRows(image, pages)) {
       const values = row.values() ?? [];
       const [first, second] = values;
