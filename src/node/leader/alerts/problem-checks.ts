@@ -1,7 +1,7 @@
 import { DAY_MS } from '../../../lib/base/time-units.ts';
 import { findLastCalendarDate } from '../../../schedule/calendars/calendar-content.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../../schedule/limits.ts';
-import type { CheckOutcome } from '../../../tasks/cluster/problems.ts';
+import type { CheckOutcome, ProblemCheck } from '../../../tasks/cluster/problems.ts';
 import type { HostStatus } from '../../rpc/messages.ts';
 
 /** The thresholds and texts of cluster problems. A text changes rarely, because each change is a log entry. */
@@ -15,7 +15,9 @@ export function checkContact(nodeId: string, isAlive: boolean, silentMs: number)
   return { state: isAlive ? 'ok' : 'unknown' };
 }
 
-export const reportOtherCluster = (nodeId: string): CheckOutcome => ({
+export const reportOtherCluster = (nodeId: string): ProblemCheck => ({
+  kind: 'other_cluster',
+  subject: nodeId,
   state: 'failed',
   text:
     `Node ${nodeId} belongs to another cluster with the same name, so tasks may run twice: ` +
