@@ -38,14 +38,11 @@ export class SlowResponseCounter {
     const count = known.answers + answers;
     const sumMs = known.answers * known.meanMs + answers * meanMs;
     this.#byTarget.set(target, { target, answers: count, meanMs: sumMs / count, maxMs: Math.max(known.maxMs, maxMs) });
-    if (this.#byTarget.size > TARGETS_MAX) this.#evictFastest();
-  }
-
-  #evictFastest(): void {
-    let fastest: SlowTarget | null = null;
-    for (const entry of this.#byTarget.values())
-      if (fastest === null || totalWaitMs(entry) < totalWaitMs(fastest)) fastest = entry;
-    if (fastest !== null) this.#byTarget.delete(fastest.target);
+    if (this.#byTarget.size <= TARGETS_MAX) return;
+    const fastest = this.#byTarget
+      .values()
+      .reduce((one, other) => (totalWaitMs(other) < totalWaitMs(one) ? other : one));
+    this.#byTarget.delete(fastest.target);
   }
 }
 

@@ -61,9 +61,7 @@ export class AppliedEventFeed implements EventFeed {
   readonly #namespaces = new WeakMap<Subscription, string>();
   #timer: Timer | null = null;
   #stopped = false;
-  #published = 0;
-  #gaps = 0;
-  #slow = 0;
+  readonly #counts = { published: 0, gaps: 0, slow: 0 };
 
   constructor(options: EventFeedOptions) {
     this.#options = options;
@@ -71,7 +69,7 @@ export class AppliedEventFeed implements EventFeed {
   }
 
   get counters(): FeedCounters {
-    return { subscribers: this.#subscriptions.size, published: this.#published, gaps: this.#gaps, slow: this.#slow };
+    return { subscribers: this.#subscriptions.size, ...this.#counts };
   }
 
   /** Caches the events of a newly applied entry while there are subscribers. */
@@ -104,8 +102,8 @@ export class AppliedEventFeed implements EventFeed {
       onResume: () => this.#schedulePublish(),
       onClosed: (why) => {
         this.#subscriptions.delete(subscription);
-        if (why === 'slow') this.#slow += 1;
-        if (this.#subscriptions.size === 0) this.#entries.clear();
+        if (why === 'slow') this.#counts.slow += 1;
+        if (this.#subscriptions.size === 0) this.#entries.evictBefore(Number.POSITIVE_INFINITY);
       },
     });
     if (namespace !== null) this.#namespaces.set(subscription, namespace);
@@ -141,11 +139,11 @@ export class AppliedEventFeed implements EventFeed {
     const untilMs = clock.monotonicMs() + FEED_TIME_SLICE_MS;
     let isSliceOver = false;
     for (const subscription of [...this.#subscriptions]) {
-      if (subscription.hasPreclaimedRuns) this.#published += subscription.publishDuePreclaims();
+      if (subscription.hasPreclaimedRuns) this.#counts.published += subscription.publishDuePreclaims();
       while (subscription.isBehind && !isSliceOver) {
         const { published, gaps } = subscription.step();
-        this.#published += published;
-        this.#gaps += gaps;
+        this.#counts.published += published;
+        this.#counts.gaps += gaps;
         isSliceOver = clock.monotonicMs() >= untilMs;
       }
       if (isSliceOver) {

@@ -44,8 +44,8 @@ export class FeedEvent {
   readonly #by: string | null;
   #text: string | null = null;
 
-  constructor(entry: EntryHeader, event: number, kind: EventKind, payload: EventPayload, by: string | null) {
-    this.kind = kind;
+  constructor(entry: EntryHeader, event: number, payload: EventPayload, by: string | null) {
+    this.kind = payload.type;
     this.taskId = 'taskId' in payload ? payload.taskId : null;
     this.event = event;
     const isPreclaim = payload.type === 'ExecutionClaimed' && payload.scheduledAtMs > (entry.atMs ?? 0);
@@ -109,7 +109,7 @@ export function toFeedEvents(clusterId: ClusterId, { index, term, body }: Decode
   for (const [decisionIndex, decision] of content.pairs.entries()) {
     const isRefused = refused.length > 0 && refused.includes(decisionIndex);
     for (const event of decision.events) {
-      if (!isRefused && isPublished(event)) events.push(new FeedEvent(entry, at, event.type, event, decision.by));
+      if (!isRefused && isPublished(event)) events.push(new FeedEvent(entry, at, event, decision.by));
       at += 1;
     }
   }
@@ -117,7 +117,7 @@ export function toFeedEvents(clusterId: ClusterId, { index, term, body }: Decode
 }
 
 const consensusEvent = (entry: EntryHeader, type: RaftEventKind, details: EventDetails): FeedEvent =>
-  new FeedEvent(entry, 0, type, { type, details }, null);
+  new FeedEvent(entry, 0, { type, details }, null);
 
 /**
  * The fields of an event that subscribers see, under their API names. A task's callback and a target's response are

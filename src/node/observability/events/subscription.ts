@@ -271,12 +271,6 @@ export class EntryEventCache {
     this.#recent.delete(index);
   }
 
-  clear(): void {
-    this.#recent.clear();
-    this.#recentEvents = 0;
-    this.#recentChars = 0;
-  }
-
   /** Returns the events of an applied entry after `compactedThrough`. */
   get(index: LogIndex, readAhead: ReadAhead): EntryEvents {
     const recent = this.#recent.get(index);
@@ -321,9 +315,12 @@ class PreclaimEventBuffer {
       return [];
     }
     if (this.isEmpty) return [event];
-    const pendingClaims =
-      kind === 'TaskCancelled' ? this.#takeAll(taskId) : runs.flatMap((run) => this.#take(taskId, run));
-    if (pendingClaims.length === 0 || kind === 'TaskCancelled') return [event];
+    if (kind === 'TaskCancelled') {
+      for (const [key, claim] of this.#claims) if (claim.taskId === taskId) this.#claims.delete(key);
+      return [event];
+    }
+    const pendingClaims = runs.flatMap((run) => this.#take(taskId, run));
+    if (pendingClaims.length === 0) return [event];
     const isWithdrawn = kind === 'AttemptWithheld' || kind === 'AttemptLost' || kind === 'ExecutionsWithdrawn';
     // If this node's clock is behind, a run can end before it is due here. Its claim is then published first.
     return isWithdrawn ? [] : [...pendingClaims, event];
@@ -342,12 +339,6 @@ class PreclaimEventBuffer {
     const claim = this.#claims.get(key);
     this.#claims.delete(key);
     return claim === undefined ? [] : [claim];
-  }
-
-  #takeAll(taskId: TaskId | null): readonly FeedEvent[] {
-    return [...this.#claims.values()]
-      .filter((claim) => claim.taskId === taskId)
-      .flatMap(({ runs }) => runs.flatMap((run) => this.#take(taskId, run)));
   }
 }
 
