@@ -142,7 +142,7 @@ export function formatProgressBar(progress: Progress): string {
 
 const NAMES_SHOWN_MAX = 20;
 
-export function formatNameList(names: readonly string[]): string {
-  const more = names.length > NAMES_SHOWN_MAX ? ` and ${names.length - NAMES_SHOWN_MAX} more` : '';
-  return `${names.slice(0, NAMES_SHOWN_MAX).join(', ')}${more}`;
+export function formatNameList(names: readonly string[], shownMax = NAMES_SHOWN_MAX): string {
+  const more = names.length > shownMax ? ` and ${names.length - shownMax} more` : '';
+  return `${names.slice(0, shownMax).join(', ')}${more}`;
 }

@@ -21,28 +21,22 @@ import { readStoreSettings, type StoreFlags } from './store-settings.ts';
  */
 
 export async function runBackup(dataDir: string, terminal: Terminal, file: string): Promise<ExitCode> {
-  return handleStorageErrors(terminal, dataDir, async () => {
-    const result = await backupStore(dataDir, file, Date.now(), createStepPrinter(terminal));
-    if (!result.ok) return printNothingChanged(terminal, result.error);
-    const { record, lastIndex } = result.value;
+  const result = await backupStore(dataDir, file, Date.now(), createStepPrinter(terminal));
+  if (!result.ok) return printNothingChanged(terminal, result.error);
+  const { record, lastIndex } = result.value;
+  terminal.out(
+    `${escapeControlCharacters(resolve(file))}: the state of cluster ${record.clusterId} at entry ${record.index}.`,
+  );
+  terminal.out(`State hash ${record.stateHash}: every row was read and verified.`);
+  if (lastIndex > record.index) {
     terminal.out(
-      `${escapeControlCharacters(resolve(file))}: the state of cluster ${record.clusterId} at entry ${record.index}.`,
+      `The log continues to entry ${lastIndex}. A stopped node cannot know whether those entries were committed, so they are not in the backup.`,
     );
-    terminal.out(`State hash ${record.stateHash}: every row was read and verified.`);
-    if (lastIndex > record.index) {
-      terminal.out(
-        `The log continues to entry ${lastIndex}. A stopped node cannot know whether those entries were committed, so they are not in the backup.`,
-      );
-    }
-    return EXIT_CODES.done;
-  });
+  }
+  return EXIT_CODES.done;
 }
 
-interface RestoreFlags extends StoreFlags {
-  readonly nodeId?: string;
-  readonly paused?: true;
-  readonly nothingRanSinceBackup?: true;
-}
+type RestoreFlags = StoreFlags<'paused' | 'nothingRanSinceBackup'> & { readonly nodeId?: string };
 
 interface RestoreTarget extends RestoreOptions {
   readonly dataDir: string;
@@ -116,22 +110,22 @@ async function restoreFile(
   return EXIT_CODES.done;
 }
 
-export async function runForceNewCluster(dataDir: string, terminal: Terminal, isConfirmed: boolean): Promise<ExitCode> {
-  return handleStorageErrors(terminal, dataDir, () => {
-    const result = forceNewCluster(dataDir, isConfirmed);
-    if (result.ok) {
-      terminal.out(
-        `${escapeControlCharacters(resolve(dataDir))}: node ${result.value.identity.nodeId}, only voter of the new cluster ${result.value.identity.clusterId}.`,
-      );
-      for (const line of describeQuorumLoss(result.value)) terminal.out(line);
-      terminal.out('Start it. Then let the other nodes join again, each with an empty directory and --join.');
-      return EXIT_CODES.done;
-    }
-    const { message, would } = result.error;
-    if (would === undefined) return printNothingChanged(terminal, message);
-    for (const line of describeQuorumLoss(would)) terminal.out(line);
-    return printNothingChanged(terminal, `${message}; --i-know-this-loses-quorum confirms it`);
-  });
+type ForceNewClusterFlags = StoreFlags<'iKnowThisLosesQuorum'>;
+
+export function runForceNewCluster(dataDir: string, terminal: Terminal, flags: ForceNewClusterFlags): ExitCode {
+  const result = forceNewCluster(dataDir, flags.iKnowThisLosesQuorum === true);
+  if (result.ok) {
+    terminal.out(
+      `${escapeControlCharacters(resolve(dataDir))}: node ${result.value.identity.nodeId}, only voter of the new cluster ${result.value.identity.clusterId}.`,
+    );
+    for (const line of describeQuorumLoss(result.value)) terminal.out(line);
+    terminal.out('Start it. Then let the other nodes join again, each with an empty directory and --join.');
+    return EXIT_CODES.done;
+  }
+  const { message, would } = result.error;
+  if (would === undefined) return printNothingChanged(terminal, message);
+  for (const line of describeQuorumLoss(would)) terminal.out(line);
+  return printNothingChanged(terminal, `${message}; --i-know-this-loses-quorum confirms it`);
 }
 
 function describeQuorumLoss({

@@ -1,7 +1,8 @@
 import { type Command, Option } from 'commander';
 import { SETTINGS, type SettingName, toCliFlag, toEnvVarName } from '../../server/config/settings.ts';
 import { type ActionRunner, createAction } from '../action.ts';
-import type { StoreAction, StoreFlags } from './store-settings.ts';
+import type { StoreAction } from './store-maintenance.ts';
+import type { StoreFlags } from './store-settings.ts';
 
 const loadMaintenance = () => import('./store-maintenance.ts');
 const loadBackup = () => import('./store-backup.ts');
@@ -15,37 +16,28 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
   );
   const addSubcommand = (name: string, description: string, parent = store): Command =>
     parent.command(name).description(description).addOption(directory).addOption(config);
-  const runOnStore = (flags: StoreFlags, action: StoreAction): Promise<void> =>
-    run(async (context) => (await import('./store-settings.ts')).withDataDir(flags, context, action));
+  const runOnStore = <Flags extends StoreFlags>(flags: Flags, action: StoreAction<Flags>): Promise<void> =>
+    run(async (context) => (await loadMaintenance()).withDataDir(flags, context, action));
+  const storeAction =
+    <Flags extends StoreFlags>(load: () => Promise<StoreAction<Flags>>) =>
+    async (flags: Flags) =>
+      runOnStore(flags, await load());
   store
     .command('check')
     .description('read and verify every entry of the log, without changing anything')
     .addOption(dataDirOption('data directory of the node, or a backup'))
     .addOption(config)
     .option('--json', 'print the report as JSON')
-    .action((options: StoreFlags & { readonly json?: true }) =>
-      runOnStore(options, async (dataDir, terminal) =>
-        (await loadMaintenance()).runStoreCheck(dataDir, terminal, options.json === true),
-      ),
-    );
+    .action(storeAction(async () => (await loadMaintenance()).runStoreCheck));
   addSubcommand('truncate', 'truncate a corrupt log before the corruption; everything after it is lost')
     .option('--accept-loss', 'confirm that entries may be lost; without it, nothing is changed')
-    .action((options: StoreFlags & { readonly acceptLoss?: true }) =>
-      runOnStore(options, async (dataDir, terminal) =>
-        (await loadMaintenance()).runTruncate(dataDir, terminal, options.acceptLoss === true),
-      ),
-    );
+    .action(storeAction(async () => (await loadMaintenance()).runTruncate));
   addSubcommand('rebuild', 'move a corrupt state file aside; the next start rebuilds it from the log').action(
-    (options: StoreFlags) =>
-      runOnStore(options, async (dataDir, terminal) => (await loadMaintenance()).runRebuild(dataDir, terminal)),
+    storeAction(async () => (await loadMaintenance()).runRebuild),
   );
   addSubcommand('defrag', 'shrink the state file by the space that deleted and converted runs have freed')
     .option('--disk-full', 'first verify the state, and delete the snapshot and the log entries that it contains')
-    .action((options: StoreFlags & { readonly diskFull?: true }) =>
-      runOnStore(options, async (dataDir, terminal) =>
-        (await loadMaintenance()).runDefrag(dataDir, terminal, options.diskFull === true),
-      ),
-    );
+    .action(storeAction(async () => (await loadMaintenance()).runDefrag));
   addSubcommand('backup', 'write the state, the members and the cluster id to one file with checksums')
     .argument('<FILE>', 'a new file')
     .action((file: string, options: StoreFlags) =>
@@ -83,18 +75,12 @@ export function addStoreCommands(program: Command, run: ActionRunner): void {
     'make this node the only voter of a new cluster; changes that never reached it are lost',
   )
     .option('--i-know-this-loses-quorum', 'confirm that changes committed by a quorum of the old voters may be lost')
-    .action((options: StoreFlags & { readonly iKnowThisLosesQuorum?: true }) =>
-      runOnStore(options, async (dataDir, terminal) =>
-        (await loadBackup()).runForceNewCluster(dataDir, terminal, options.iKnowThisLosesQuorum === true),
-      ),
-    );
+    .action(storeAction(async () => (await loadBackup()).runForceNewCluster));
   addSubcommand(
     'verify-state',
     'rebuild the state from the log and compare it with the state file, by hash',
     program,
-  ).action((options: StoreFlags) =>
-    runOnStore(options, async (dataDir, terminal) => (await loadMaintenance()).runVerifyState(dataDir, terminal)),
-  );
+  ).action(storeAction(async () => (await loadMaintenance()).runVerifyState));
 }
 
 /** An empty path counts as none, as it does in the variable. */

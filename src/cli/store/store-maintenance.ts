@@ -16,10 +16,12 @@ import {
   verifyBackup,
   verifyState,
 } from '../../node/recovery/offline-commands.ts';
+import { SETTINGS } from '../../server/config/settings.ts';
 import { addDataDirFlag, diagnoseStorageError, formatRescueAdvice } from '../../server/storage-failure.ts';
-import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
+import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { printStorageDiagnosis } from '../serve/print-problems.ts';
 import type { Terminal } from '../terminal.ts';
+import { readStoreSettings, type StoreFlags } from './store-settings.ts';
 
 const STARTABLE_REPORT_KINDS: readonly StoreReport['kind'][] = ['whole', 'absent', 'unfinished-install'];
 
@@ -27,21 +29,17 @@ const STARTABLE_REPORT_KINDS: readonly StoreReport['kind'][] = ['whole', 'absent
  * `xcron store check`. The exit code is 0 if the log is intact or does not exist yet, 2 if the directory does not
  * exist, and 74 if a node would refuse to start.
  */
-export async function runStoreCheck(dataDir: string, terminal: Terminal, isJson: boolean): Promise<ExitCode> {
+export async function runStoreCheck(dataDir: string, terminal: Terminal, flags: StoreFlags<'json'>): Promise<ExitCode> {
   if (!existsSync(dataDir)) {
     // This is an error, so that a script with a mistyped path does not conclude that the store is healthy.
-    terminal.err(
-      `xcron: directory ${escapeControlCharacters(resolve(dataDir))} does not exist: give the data directory of the node with --data-dir`,
-    );
-    return EXIT_CODES.usage;
+    const problem = `directory ${escapeControlCharacters(resolve(dataDir))} does not exist`;
+    return printError(terminal, EXIT_CODES.usage, `${problem}: give the data directory of the node with --data-dir`);
   }
-  if (statSync(dataDir).isFile()) return checkBackup(dataDir, isJson, terminal);
-  return handleStorageErrors(terminal, dataDir, () => {
-    const report = checkStore(dataDir);
-    if (isJson) terminal.out(JSON.stringify(toStoreReportJson(report)));
-    else for (const line of formatStoreReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
-    return STARTABLE_REPORT_KINDS.includes(report.kind) ? EXIT_CODES.done : EXIT_CODES.storage;
-  });
+  if (statSync(dataDir).isFile()) return checkBackup(dataDir, flags.json === true, terminal);
+  const report = checkStore(dataDir);
+  if (flags.json) terminal.out(JSON.stringify(toStoreReportJson(report)));
+  else for (const line of formatStoreReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
+  return STARTABLE_REPORT_KINDS.includes(report.kind) ? EXIT_CODES.done : EXIT_CODES.storage;
 }
 
 /** Verifies a backup file, which `xcron store check` accepts in place of a data directory. */
@@ -58,78 +56,68 @@ function checkBackup(file: string, isJson: boolean, terminal: Terminal): Promise
   });
 }
 
-export async function runTruncate(dataDir: string, terminal: Terminal, acceptLoss: boolean): Promise<ExitCode> {
-  return handleStorageErrors(terminal, dataDir, () => {
-    const result = truncateStore(dataDir, { acceptLoss, nowMs: Date.now() });
-    if (!result.ok) {
-      const { error } = result;
-      if (error.code !== 'nothing_to_lose' && error.report !== undefined) {
-        for (const line of formatStoreReport(error.report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
-      }
-      printNothingChanged(terminal, error.message);
-      if (error.code === 'impossible' && error.report === undefined)
-        terminal.err(escapeControlCharacters(formatRescueAdvice(dataDir)));
-      return error.code === 'impossible' ? EXIT_CODES.storage : EXIT_CODES.refused;
+export function runTruncate(dataDir: string, terminal: Terminal, flags: StoreFlags<'acceptLoss'>): ExitCode {
+  const result = truncateStore(dataDir, { acceptLoss: flags.acceptLoss === true, nowMs: Date.now() });
+  if (!result.ok) {
+    const { error } = result;
+    if (error.code !== 'nothing_to_lose' && error.report !== undefined) {
+      for (const line of formatStoreReport(error.report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
     }
-    if (result.value.kind === 'resumed') {
-      terminal.out('An earlier truncation was interrupted; it is complete now.');
-      return EXIT_CODES.done;
-    }
-    const { plan, lastIndex, entriesLostAtLeast, damagedCopy } = result.value;
-    terminal.out(`The log now ends at entry ${lastIndex}; at least ${entriesLostAtLeast} entries are lost.`);
-    terminal.out(formatTruncationPlan(plan, 'done'));
-    if (plan.kind === 'rest-on-projection') {
-      terminal.out(
-        'state.db is now the only copy of the tasks until the node has started and written another: keep a backup of the directory.',
-      );
-    }
-    terminal.out(`The original files are kept in ${escapeControlCharacters(damagedCopy)}`);
+    printNothingChanged(terminal, error.message);
+    if (error.code === 'impossible' && error.report === undefined)
+      terminal.err(escapeControlCharacters(formatRescueAdvice(dataDir)));
+    return error.code === 'impossible' ? EXIT_CODES.storage : EXIT_CODES.refused;
+  }
+  if (result.value.kind === 'resumed') {
+    terminal.out('An earlier truncation was interrupted; it is complete now.');
     return EXIT_CODES.done;
-  });
+  }
+  const { plan, lastIndex, entriesLostAtLeast, damagedCopy } = result.value;
+  terminal.out(`The log now ends at entry ${lastIndex}; at least ${entriesLostAtLeast} entries are lost.`);
+  terminal.out(formatTruncationPlan(plan, 'done'));
+  if (plan.kind === 'rest-on-projection') {
+    terminal.out(
+      'state.db is now the only copy of the tasks until the node has started and written another: keep a backup of the directory.',
+    );
+  }
+  terminal.out(`The original files are kept in ${escapeControlCharacters(damagedCopy)}`);
+  return EXIT_CODES.done;
 }
 
 export async function runRebuild(dataDir: string, terminal: Terminal): Promise<ExitCode> {
-  return handleStorageErrors(terminal, dataDir, async () => {
-    const { from, appliedIndex } = await rebuildState(dataDir);
-    const source = from === 'log' ? 'from the first entry of the log' : `from the snapshot at entry ${appliedIndex}`;
-    terminal.out(`The next start rebuilds the state ${source}.`);
-    return EXIT_CODES.done;
-  });
+  const { from, appliedIndex } = await rebuildState(dataDir);
+  const source = from === 'log' ? 'from the first entry of the log' : `from the snapshot at entry ${appliedIndex}`;
+  terminal.out(`The next start rebuilds the state ${source}.`);
+  return EXIT_CODES.done;
 }
 
-export async function runDefrag(dataDir: string, terminal: Terminal, diskFull: boolean): Promise<ExitCode> {
-  return handleStorageErrors(terminal, dataDir, async () => {
-    const result = await defragmentState(dataDir, diskFull);
-    if (!result.ok) return printNothingChanged(terminal, result.error);
-    if (diskFull)
-      terminal.out(
-        'Verified state.db, and deleted the snapshot and the applied log entries. It is the only copy on this disk until the next snapshot.',
-      );
-    if (result.value === null) {
-      terminal.out(
-        'There is no room to shrink state.db yet. Start the node, delete history with "xcron cluster set-retention --size auto", and repeat this.',
-      );
-      return EXIT_CODES.done;
-    }
-    const { bytesBefore, bytesAfter, isConversionPending } = result.value;
-    const [before, after] = [bytesBefore, bytesAfter].map((bytes) => `${(bytes / 1e6).toFixed(1)} MB`);
-    terminal.out(`state.db had ${before}, and now has ${after}. The next start replaces snapshot.db.`);
-    if (isConversionPending)
-      terminal.out(
-        'Some runs are not converted yet. To free more, repeat this once xcron_runs_conversion_pending is 0.',
-      );
+export async function runDefrag(dataDir: string, terminal: Terminal, flags: StoreFlags<'diskFull'>): Promise<ExitCode> {
+  const result = await defragmentState(dataDir, flags.diskFull === true);
+  if (!result.ok) return printNothingChanged(terminal, result.error);
+  if (flags.diskFull)
+    terminal.out(
+      'Verified state.db, and deleted the snapshot and the applied log entries. It is the only copy on this disk until the next snapshot.',
+    );
+  if (result.value === null) {
+    terminal.out(
+      'There is no room to shrink state.db yet. Start the node, delete history with "xcron cluster set-retention --size auto", and repeat this.',
+    );
     return EXIT_CODES.done;
-  });
+  }
+  const { bytesBefore, bytesAfter, isConversionPending } = result.value;
+  const [before, after] = [bytesBefore, bytesAfter].map((bytes) => `${(bytes / 1e6).toFixed(1)} MB`);
+  terminal.out(`state.db had ${before}, and now has ${after}. The next start replaces snapshot.db.`);
+  if (isConversionPending)
+    terminal.out('Some runs are not converted yet. To free more, repeat this once xcron_runs_conversion_pending is 0.');
+  return EXIT_CODES.done;
 }
 
 /** `xcron verify-state`. The exit code is 0 if the rebuilt state matches the stored state, otherwise 74. */
 export async function runVerifyState(dataDir: string, terminal: Terminal): Promise<ExitCode> {
-  return handleStorageErrors(terminal, dataDir, async () => {
-    const report = await verifyState(dataDir, createStepPrinter(terminal));
-    for (const line of formatVerifyReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
-    if (report.kind !== 'same') terminal.out(escapeControlCharacters(formatRescueAdvice(dataDir)));
-    return report.kind === 'same' ? EXIT_CODES.done : EXIT_CODES.storage;
-  });
+  const report = await verifyState(dataDir, createStepPrinter(terminal));
+  for (const line of formatVerifyReport(report, dataDir)) terminal.out(addDataDirFlag(line, dataDir));
+  if (report.kind !== 'same') terminal.out(escapeControlCharacters(formatRescueAdvice(dataDir)));
+  return report.kind === 'same' ? EXIT_CODES.done : EXIT_CODES.storage;
 }
 
 function formatVerifyReport(report: VerifyReport, dataDir: string): readonly string[] {
@@ -166,6 +154,21 @@ export const createStepPrinter = (terminal: Terminal): ((text: string) => void) 
 
 export const printNothingChanged = (terminal: Terminal, message: string): ExitCode =>
   printError(terminal, EXIT_CODES.refused, `nothing was changed: ${escapeControlCharacters(message)}`);
+
+export type StoreAction<Flags> = (dataDir: string, terminal: Terminal, flags: Flags) => ExitCode | Promise<ExitCode>;
+
+/** Runs an action on the data directory that the flags or the settings name, and diagnoses its storage errors. */
+export async function withDataDir<Flags extends StoreFlags>(
+  flags: Flags,
+  context: CommandContext,
+  action: StoreAction<Flags>,
+): Promise<ExitCode> {
+  // A broken configuration file must not prevent the repair of a directory that is named directly.
+  const settings = flags.dataDir ? flags : readStoreSettings(flags, ['dataDir'], context);
+  if (settings === null) return EXIT_CODES.usage;
+  const dataDir = settings.dataDir ?? SETTINGS.dataDir.fallback;
+  return handleStorageErrors(context.terminal, dataDir, () => action(dataDir, context.terminal, flags));
+}
 
 /**
  * Runs a store command, and prints a diagnosis if it throws a storage error. `dataDir` is the directory that the rescue

@@ -7,7 +7,7 @@ import type { BlockedTask } from '../../node/recovery/salvage/safeguards.ts';
 import type { StateLoss } from '../../node/recovery/salvage/state-losses.ts';
 import type { StateKindName } from '../../tasks/state-kinds.ts';
 import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
-import type { Terminal } from '../terminal.ts';
+import { formatNameList, type Terminal } from '../terminal.ts';
 import { createStepPrinter, handleStorageErrors } from './store-maintenance.ts';
 
 /**
@@ -33,31 +33,28 @@ export async function runRescue(dataDir: string, terminal: Terminal, file: strin
   });
 }
 
+const section = (heading: string, lines: readonly string[]): readonly string[] =>
+  lines.length === 0 ? [] : [heading, ...lines];
+
 function describeTaskLosses({ missing, missingAtMost, doubtful, lostEntries }: RescueReport): readonly string[] {
   const changed = doubtful.filter(({ doubt }) => doubt === 'change');
   const created = doubtful.filter(({ doubt }) => doubt === 'creation');
   return [
     ...lostEntries.map(describeLostRange),
     ...describeMissingTasks(missing, missingAtMost),
-    ...(changed.length === 0
-      ? []
-      : [
-          `Suspect: ${changed.length}. The lost entries may have changed or deleted these tasks. They are saved as paused: check them, and resume them:`,
-          ...changed.map(formatTaskLine),
-        ]),
-    ...(created.length === 0
-      ? []
-      : [
-          `Suspect: ${created.length}. The data of these tasks is partly corrupt, or cannot be verified. They are saved as paused. Review each one, including its id, URL and body, before you resume it:`,
-          ...created.map((task) => `${formatTaskLine(task)}${describeCorruptFields(task)}`),
-        ]),
+    ...section(
+      `Suspect: ${changed.length}. The lost entries may have changed or deleted these tasks. They are saved as paused: check them, and resume them:`,
+      changed.map(formatTaskLine),
+    ),
+    ...section(
+      `Suspect: ${created.length}. The data of these tasks is partly corrupt, or cannot be verified. They are saved as paused. Review each one, including its id, URL and body, before you resume it:`,
+      created.map((task) => `${formatTaskLine(task)}${describeCorruptFields(task)}`),
+    ),
   ];
 }
 
 function describeStateLosses(report: RescueReport): readonly string[] {
   const { stateLosses, blocked, rebuiltExpectations, hasPausedScheduling, removedTokens } = report;
-  const section = (heading: string, lines: readonly string[]): readonly string[] =>
-    lines.length === 0 ? [] : [heading, ...lines];
   const listKinds = (status: StateLoss['status']): readonly string[] =>
     stateLosses.filter((loss) => loss.status === status).map(formatLossLine);
   return [
@@ -99,9 +96,8 @@ const NAMES_LISTED_MAX = 200;
 
 function formatNames(names: readonly string[]): string {
   // Row keys separate their components with line breaks.
-  const listed = names.slice(0, NAMES_LISTED_MAX).map((name) => escapeControlCharacters(name.replaceAll('\n', '/')));
-  const more = names.length - listed.length;
-  return `${listed.join(', ')}${more === 0 ? '' : ` and ${more} more`}`;
+  const escaped = names.map((name) => escapeControlCharacters(name.replaceAll('\n', '/')));
+  return formatNameList(escaped, NAMES_LISTED_MAX);
 }
 
 const formatMissingSettings = ({ missing }: BlockedTask): string =>
@@ -115,7 +111,7 @@ function describeMissingTasks(missing: readonly TaskIdAndName[], atMost: number 
     return known === 0 ? [`${summary}.`] : [`${summary}, except for these ${known}. Create them again:`, ...list];
   }
   return [
-    ...(known === 0 ? [] : [`Missing: ${known}. Create them again:`, ...list]),
+    ...section(`Missing: ${known}. Create them again:`, list),
     ...(atMost === null ? ['More tasks may be missing: it is unknown which, or how many.'] : []),
   ];
 }

@@ -1,18 +1,15 @@
 import { existsSync } from 'node:fs';
 import { loadSettings } from '../../server/config/configuration.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
-import { SETTINGS, type SettingName, type SettingValues } from '../../server/config/settings.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import type { Terminal } from '../terminal.ts';
+import type { SettingName, SettingValues } from '../../server/config/settings.ts';
+import type { CommandContext } from '../action.ts';
 
 /** The `store` commands read the same settings as `xcron serve`. Otherwise they would work on another directory. */
 
-export interface StoreFlags {
-  readonly dataDir?: string;
-  readonly config?: string;
-}
-
-export type StoreAction = (dataDir: string, terminal: Terminal) => Promise<ExitCode>;
+/** `Switch` names the options without a value that a command adds. */
+export type StoreFlags<Switch extends string = never> = Readonly<
+  Partial<Record<'dataDir' | 'config', string> & Record<Switch, true>>
+>;
 
 /** Returns the settings that are given, or null after printing what is wrong with them. */
 export function readStoreSettings<Name extends SettingName>(
@@ -34,11 +31,4 @@ export function readStoreSettings<Name extends SettingName>(
   }
   for (const problem of loaded.error) terminal.err(`xcron: ${problem}`);
   return null;
-}
-
-export async function withDataDir(flags: StoreFlags, context: CommandContext, action: StoreAction): Promise<ExitCode> {
-  // A broken configuration file must not prevent the repair of a directory that is named directly.
-  if (flags.dataDir) return action(flags.dataDir, context.terminal);
-  const settings = readStoreSettings(flags, ['dataDir'], context);
-  return settings === null ? EXIT_CODES.usage : action(settings.dataDir ?? SETTINGS.dataDir.fallback, context.terminal);
 }
