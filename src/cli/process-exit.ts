@@ -8,7 +8,7 @@ import type { Terminal } from './terminal.ts';
 const SIGNAL_DEBOUNCE_MS = 1_000;
 /** The stop signals of a command for which SIGHUP means a reload. */
 export const TERMINATION_SIGNALS = ['SIGINT', 'SIGTERM'] as const;
-const SIGNALS = [...TERMINATION_SIGNALS, 'SIGHUP'] as const;
+export const STOP_SIGNALS = [...TERMINATION_SIGNALS, 'SIGHUP'] as const;
 
 /**
  * Resolves on the first stop signal. Later signals call `onRepeatedSignal`, except for duplicates of the same key
@@ -16,7 +16,7 @@ const SIGNALS = [...TERMINATION_SIGNALS, 'SIGHUP'] as const;
  */
 export function waitForStopSignal(
   onRepeatedSignal?: () => void,
-  signals: readonly NodeJS.Signals[] = SIGNALS,
+  signals: readonly NodeJS.Signals[] = STOP_SIGNALS,
 ): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     let firstAtMs: number | null = null;

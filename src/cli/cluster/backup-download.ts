@@ -8,6 +8,7 @@ import { writeSparseFile } from '../../node/recovery/disk-access.ts';
 import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { type ApiClient, STATE_COPY_TIMEOUT_MS, type StreamKind } from '../client/api-client.ts';
 import { printFailure } from '../client/server-options.ts';
+import { STOP_SIGNALS } from '../process-exit.ts';
 import { showElapsed, type Terminal } from '../terminal.ts';
 
 const BACKUP_STREAM: StreamKind = {
@@ -15,7 +16,6 @@ const BACKUP_STREAM: StreamKind = {
   description: 'backups',
   headersTimeoutMs: STATE_COPY_TIMEOUT_MS,
 };
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
  * `xcron cluster backup --output`. The file gets its name only after it matches the checksum that the node sent.

@@ -71,60 +71,47 @@ const listCreationSteps = (plan: ClusterPlan, dir: string): readonly string[] =>
 function listUpdateSteps(plan: ClusterPlan, change: ClusterUpdate, dir: string): readonly string[] {
   const { from, added, moved, removed } = change;
   const steps: string[] = [];
+  const addStep = (...lines: Parameters<typeof formatStep>) => steps.push(formatStep(...lines));
   if (removed.length > 0) {
-    steps.push(
-      formatStep(
-        'One at a time, stop each node that was left out, remove it, and delete its folder on its machine:',
-        ...removed.map((name) => `xcron cluster remove ${name}`),
-      ),
+    addStep(
+      'One at a time, stop each node that was left out, remove it, and delete its folder on its machine:',
+      ...removed.map((name) => `xcron cluster remove ${name}`),
     );
   }
   if (added.length + moved.length > 0) steps.push(formatPortsStep(plan));
   const running = plan.machines.filter((machine) => !added.includes(machine) && !moved.includes(machine));
   if (running.length > 0) {
-    steps.push(
-      formatStep(
-        'Copy these files over those of each running node, which loads them without a restart:',
-        ...running.map(({ name, host }) => `${name}/*.pem ${name}/nats-server.conf    # to ${host}`),
-      ),
+    addStep(
+      'Copy these files over those of each running node, which loads them without a restart:',
+      ...running.map(({ name, host }) => `${name}/*.pem ${name}/nats-server.conf    # to ${host}`),
     );
   }
   if (moved.length > 0) {
-    steps.push(
-      formatStep(
-        'Stop all nodes whose host changes. Then copy all their files, keep data/ and your own settings, and start them:',
-        ...moved.map((machine) => formatStartCommand(machine)),
-      ),
+    addStep(
+      'Stop all nodes whose host changes. Then copy all their files, keep data/ and your own settings, and start them:',
+      ...moved.map((machine) => formatStartCommand(machine)),
     );
   }
   if (added.length > 0) {
-    steps.push(
-      formatStep(
-        'Copy each new folder to its machine, install nats-server there, and start the node:',
-        ...added.map((machine) => formatStartCommand(machine, machine.role === 'voter' ? ' --join' : '')),
-      ),
+    addStep(
+      'Copy each new folder to its machine, install nats-server there, and start the node:',
+      ...added.map((machine) => formatStartCommand(machine, machine.role === 'voter' ? ' --join' : '')),
     );
   } else if (removed.length === 0) {
-    steps.push(
-      formatStep(
-        'If a machine replaces a lost one in a running cluster, copy the whole folder, and start it without --join.',
-        'If you restore a backup on one node instead, start the others with --join: see docs/backups.md.',
-      ),
+    addStep(
+      'If a machine replaces a lost one in a running cluster, copy the whole folder, and start it without --join.',
+      'If you restore a backup on one node instead, start the others with --join: see docs/backups.md.',
     );
   }
   if (running.length > 0 && added.length + moved.length + removed.length > 0) {
-    steps.push(
-      formatStep(
-        "Update the fallback NATS servers: copy the nats_url line to each node's xcron.toml, and restart one at a time:",
-        ...running.map(({ name, host }) => `nats_url of ${name}/xcron.toml    # to ${host}`),
-      ),
+    addStep(
+      "Update the fallback NATS servers: copy the nats_url line to each node's xcron.toml, and restart one at a time:",
+      ...running.map(({ name, host }) => `nats_url of ${name}/xcron.toml    # to ${host}`),
     );
   }
-  steps.push(
-    formatStep(
-      `Replace ${from.path} with ${join(dir, OPERATOR)}, which the next --from needs, and check the cluster:`,
-      'xcron cluster members',
-    ),
+  addStep(
+    `Replace ${from.path} with ${join(dir, OPERATOR)}, which the next --from needs, and check the cluster:`,
+    'xcron cluster members',
   );
   return steps;
 }

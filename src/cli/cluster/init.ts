@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { nkeys } from 'nats';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { createTempDir } from '../../node/recovery/offline-commands.ts';
+import { withTempDir } from '../../node/recovery/offline-commands.ts';
 import { EXIT_CODES, type ExitCode } from '../action.ts';
 import { printUsageError } from '../client/server-options.ts';
 import { waitForStopSignal } from '../process-exit.ts';
@@ -60,16 +60,13 @@ export async function initCluster(
     const existing = paths.find((path) => lstatSync(path, { throwIfNoEntry: false }));
     if (existing !== undefined) throw new Error(`${existing} already exists: choose another directory with --dir`);
     mkdirSync(dir, { recursive: true, mode: 0o700 });
-    const scratch = createTempDir(join(dir, '.xcron-init-'));
-    try {
-      const workspace = { path: scratch.path, signal: interruption.signal };
+    await withTempDir(join(dir, '.xcron-init-'), async (path) => {
+      const workspace = { path, signal: interruption.signal };
       const folders = await generateFolders(plan, kept, dir, workspace);
       const nextSteps = formatNextSteps(plan, change, dir, findFirstExpiry(plan, folders));
       await writeFolders(folders, workspace, dir);
       for (const line of nextSteps.split('\n')) terminal.out(escapeControlCharacters(line));
-    } finally {
-      scratch.remove();
-    }
+    });
     return EXIT_CODES.done;
   } catch (error) {
     return printUsageError(terminal, `no folder was written: ${escapeControlCharacters((error as Error).message)}`);

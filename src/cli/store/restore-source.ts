@@ -9,7 +9,7 @@ import { createBackupDirectory } from '../../node/recovery/backup-directory.ts';
 import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
 import { writeSparseFile } from '../../node/recovery/disk-access.ts';
 import { BACKUP_CLOCK_SKEW_MS_MAX } from '../../node/recovery/limits.ts';
-import { createTempDir } from '../../node/recovery/offline-commands.ts';
+import { withTempDir } from '../../node/recovery/offline-commands.ts';
 import type { SettingValues } from '../../server/config/settings.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
@@ -52,8 +52,7 @@ export async function withRestoreSource(
     addressing: settings.backupS3Addressing ?? null,
     environment,
   });
-  const temporary = createTempDir(join(tmpdir(), 'xcron-restore-'));
-  try {
+  return withTempDir(join(tmpdir(), 'xcron-restore-'), async (downloadDir) => {
     let file: string;
     let ranked: Result<readonly StoredBackup[], string>;
     try {
@@ -61,16 +60,14 @@ export async function withRestoreSource(
       if (!ranked.ok) return fail(EXIT_CODES.refused, ranked.error);
       const name = object ?? ranked.value[0]?.name;
       if (name === undefined) return fail(EXIT_CODES.refused, `${source} contains no scheduled backup`);
-      file = join(temporary.path, name);
+      file = join(downloadDir, name);
       await writeSparseFile(file, bucket.read(name, NEVER_ABORTED));
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       return fail(EXIT_CODES.refused, `${source} could not be downloaded: ${reason}`);
     }
-    return await restore(file, ranked.value);
-  } finally {
-    temporary.remove();
-  }
+    return restore(file, ranked.value);
+  });
 }
 
 const firstOfEach = (backups: readonly StoredBackup[], keyOf: (backup: StoredBackup) => string) =>

@@ -53,20 +53,21 @@ interface ListenOptions extends OutputOptions {
   readonly status: number;
 }
 
+/** The fields that `--json` prints. */
 interface ReceivedCallback {
   readonly at: string;
-  readonly taskId: string;
+  readonly task_id: string;
   readonly execution: string;
   readonly attempt: string;
   /**
    * The delay after the scheduled time. Null if the request has no scheduled time, in which case it did not come from
    * xcron.
    */
-  readonly latenessMs: number | null;
+  readonly lateness_ms: number | null;
   readonly method: string;
   readonly path: string;
   readonly body: string;
-  readonly bodyBytes: number;
+  readonly body_bytes: number;
   readonly status: number;
 }
 
@@ -83,11 +84,7 @@ async function listen(options: ListenOptions, context: CommandContext): Promise<
     handleCallback(request, response, options, terminal).then(
       (received) => {
         stats.add(received);
-        terminal.out(
-          options.json === true
-            ? formatCallbackJson(received)
-            : formatCallback(received, options.forward !== undefined),
-        );
+        terminal.out(options.json === true ? formatCallbackJson(received) : formatCallback(received, options));
       },
       // The sender closed the connection before the request was complete.
       () => response.destroy(),
@@ -195,33 +192,30 @@ async function handleCallback(
   const scheduledAtMs = Date.parse(header('xcron-scheduled-at'));
   return {
     at: new Date(atMs).toISOString(),
-    taskId: header('xcron-task-id'),
+    task_id: header('xcron-task-id'),
     execution: header('webhook-id'),
     attempt: header('xcron-attempt'),
-    latenessMs: Number.isNaN(scheduledAtMs) ? null : atMs - scheduledAtMs,
+    lateness_ms: Number.isNaN(scheduledAtMs) ? null : atMs - scheduledAtMs,
     method: request.method ?? '',
     path: request.url ?? '',
     body: body.toString('utf8'),
-    bodyBytes,
+    body_bytes: bodyBytes,
     status: response.statusCode,
   };
 }
 
-function formatCallback(received: ReceivedCallback, isForwarded: boolean): string {
-  const { at, taskId, execution, attempt, latenessMs, method, path, body, status } = received;
+function formatCallback(received: ReceivedCallback, { forward }: ListenOptions): string {
+  const { at, task_id: taskId, execution, attempt, lateness_ms: latenessMs, method, path, body, status } = received;
   const late = latenessMs === null ? 'not from xcron' : `${latenessMs >= 0 ? '+' : ''}${latenessMs} ms`;
-  const identifiers = [
-    taskId === '' ? '' : `task ${taskId}`,
-    execution === '' ? '' : `run ${execution}`,
-    attempt === '' ? '' : `attempt ${attempt}`,
-  ];
   const parts = [
     at,
     late,
-    ...identifiers,
+    taskId === '' ? '' : `task ${taskId}`,
+    execution === '' ? '' : `run ${execution}`,
+    attempt === '' ? '' : `attempt ${attempt}`,
     `${method} ${truncateText(path, PATH_SHOWN_CHARS_MAX)}`,
     truncateText(body, BODY_SHOWN_CHARS_MAX),
-    isForwarded ? `→ ${status}` : '',
+    forward === undefined ? '' : `→ ${status}`,
   ];
   return parts
     .filter((part) => part !== '')
@@ -230,18 +224,7 @@ function formatCallback(received: ReceivedCallback, isForwarded: boolean): strin
 }
 
 const formatCallbackJson = (received: ReceivedCallback): string =>
-  JSON.stringify({
-    at: received.at,
-    task_id: received.taskId,
-    execution: received.execution,
-    attempt: received.attempt === '' ? null : Number(received.attempt),
-    lateness_ms: received.latenessMs,
-    method: received.method,
-    path: received.path,
-    body: received.body,
-    body_bytes: received.bodyBytes,
-    status: received.status,
-  });
+  JSON.stringify({ ...received, attempt: received.attempt === '' ? null : Number(received.attempt) });
 
 function createCallbackStats() {
   const executions = new Map<string, true>();
@@ -249,7 +232,7 @@ function createCallbackStats() {
   let repeated = 0;
   let maxLatenessMs: number | null = null;
   return {
-    add({ execution, latenessMs }: ReceivedCallback): void {
+    add({ execution, lateness_ms: latenessMs }: ReceivedCallback): void {
       callbacks += 1;
       if (latenessMs !== null) maxLatenessMs = Math.max(maxLatenessMs ?? latenessMs, latenessMs);
       if (execution === '') return;

@@ -22,9 +22,8 @@ export async function previewSchedule(
   context: CommandContext,
 ): Promise<ExitCode> {
   const { terminal } = context;
-  const { timezone, dst, from } = options;
+  const { timezone, dst, from, count } = options;
   const extraParams = { from, dst, ...Object.fromEntries(readFieldOptions(options)) };
-  const count = options.count === undefined ? undefined : String(options.count);
   const isTask = TASK_REFERENCE.test(line);
   if (isTask && Object.values({ timezone, ...extraParams }).some((value) => value !== undefined))
     return printUsageError(terminal, 'a task has its own schedule: of these options, only --count applies to it');

@@ -11,7 +11,7 @@ export { type RestoreOptions, restoreStore } from '../../store/repair/store-rest
 export { type FeasibleTruncationPlan, truncateStore } from '../../store/repair/store-truncate.ts';
 export type { TruncationPlan } from '../../store/repair/truncation-plan.ts';
 export { detectSqliteVersion } from '../../store/sqlite-support.ts';
-export { createTempDir } from '../../store/temp-dir.ts';
+export { createTempDir, withTempDir } from '../../store/temp-dir.ts';
 export { defragmentState } from './defragment.ts';
 export { backupStore } from './offline-backup.ts';
 export { rebuildState } from './rebuild-state.ts';
