@@ -5,17 +5,16 @@ import { OPERATION_REQUESTS } from '../../node/cluster/admin/operations/catalog.
 import type { RequestField } from '../../node/cluster/admin/operations/definition.ts';
 import { TRACE_PAGE_RECORDS_MAX } from '../../node/observability/limits.ts';
 import type { EndRecord } from '../../trace/format.ts';
-import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
 import { type ApiClient, createApiClient, createPeerClient, STATE_COPY_TIMEOUT_MS } from '../client/api-client.ts';
 import type { ReceivedFrom } from '../client/received.ts';
 import { resolveTask } from '../client/resolve-task.ts';
 import { addServerOptions, type OutputOptions, openClient, printFailure } from '../client/server-options.ts';
 import { printResponse, showResponse } from '../client/show-response.ts';
+import { collectValues } from '../repeated-options.ts';
 import { showElapsed } from '../terminal.ts';
 import { formatAudit, formatClusterStatus, formatHistory, formatMembers } from './cluster-views.ts';
 import type { InitOptions } from './init.ts';
-
-const collect = (value: string, previous: readonly string[] = []): readonly string[] => [...previous, value];
 
 /**
  * Adds `xcron cluster`, which exposes the admin operations over HTTP. A test checks that every operation is listed
@@ -29,12 +28,12 @@ export function addClusterCommands(program: Command, run: ActionRunner): void {
     .argument('<NAME=HOST...>', 'the name and address of each of 3, 5 or 7 voters, such as n1=10.0.0.1')
     .option('--dir <DIR>', 'where to write the folders', '.')
     .option('--from <DIR>', 'keep the CA and secrets of this operator folder, to renew certificates or change machines')
-    .option('--worker <NAME=HOST>', 'a sender node, which sends callbacks and does not vote; repeatable', collect)
-    .option('--add <NAME>', 'with --from, confirm that this name is a new node; repeatable', collect)
+    .option('--worker <NAME=HOST>', 'a sender node, which sends callbacks and does not vote; repeatable', collectValues)
+    .option('--add <NAME>', 'with --from, confirm that this name is a new node; repeatable', collectValues)
     .option(
       '--api-name <HOST>',
       "a further name in the API's certificates, such as a load balancer's; repeatable",
-      collect,
+      collectValues,
     )
     .option('--plain-http', 'serve the API without TLS; NATS still uses TLS')
     .action((machines: string[], options: InitOptions) =>
@@ -214,10 +213,8 @@ async function openClientForNode(options: ClusterOptions, context: CommandContex
   const downgradeReason = `is at ${escapeControlCharacters(url)}, and a request made through https is not forwarded unencrypted`;
   const reason =
     wanted === undefined ? 'is not a member' : url === '' ? 'does not report its HTTP address' : downgradeReason;
-  terminal.err(
-    `xcron: ${escapeControlCharacters(options.node)} ${reason}: connect to that node directly with --server URL`,
-  );
-  return EXIT_CODES.refused;
+  const remedy = 'connect to that node directly with --server URL';
+  return printError(terminal, EXIT_CODES.refused, `${escapeControlCharacters(options.node)} ${reason}: ${remedy}`);
 }
 
 /** Prints the entire recorded trace, page by page, in the format of the simulator's `--trace` output. */

@@ -3,13 +3,13 @@ import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { formatIncident } from '../../tasks/health/incident-title.ts';
 import { LONG_REQUEST_ADVICE } from '../../tasks/health/long-requests.ts';
 import { adviseOnTimeouts } from '../../tasks/health/timeout-advice.ts';
-import { type ActionRunner, type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import type { ApiClient } from '../client/api-client.ts';
+import { type ActionRunner, EXIT_CODES, type ExitCode } from '../action.ts';
+import { type ClientContext, createClientAction } from '../client/client-action.ts';
 import { fetchHealth, formatHealthCounts, KIND_LABELS } from '../client/one-time-work.ts';
 import type { ReceivedFrom } from '../client/received.ts';
-import { addTaskServerOptions, type OutputOptions, openClient, printFailure } from '../client/server-options.ts';
+import { addTaskServerOptions, type OutputOptions, printFailure } from '../client/server-options.ts';
 import { formatCells, printResponse } from '../client/show-response.ts';
-import type { Terminal } from '../terminal.ts';
+import { buildTaskPath } from '../client/task-requests.ts';
 import { formatProblem } from './cluster-views.ts';
 
 type HealthReport = ReceivedFrom<'readHealth'>;
@@ -19,17 +19,15 @@ export function addStatusCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(program.command('status'))
     .description('list the cluster problems and the incidents, and exit with code 5 if there are any')
     .option('--json', "print the API's JSON")
-    .action((options: OutputOptions) => run((context) => showStatus(options, context)));
+    .action(createClientAction(run, async () => showStatus));
 }
 
-async function showStatus(options: OutputOptions, context: CommandContext): Promise<ExitCode> {
-  const { terminal } = context;
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
+async function showStatus(options: OutputOptions, context: ClientContext): Promise<ExitCode> {
+  const { terminal, client } = context;
   const response = await fetchHealth(client);
   if (!response.ok) {
     const code = printFailure(terminal, response);
-    if (code === EXIT_CODES.unavailable && response.retryAfterMs !== null) await printUnreadyReason(client, terminal);
+    if (code === EXIT_CODES.unavailable && response.retryAfterMs !== null) await printUnreadyReason(context);
     return code;
   }
   const { incidents = [], problems = [], truncated } = response.json;
@@ -37,7 +35,7 @@ async function showStatus(options: OutputOptions, context: CommandContext): Prom
     ...problems.map(formatProblem),
     ...formatStatus(report, terminal.width),
   ]);
-  if (terminal.width !== undefined && options.json !== true) await printHandlerMessages(incidents, client, terminal);
+  if (terminal.width !== undefined && options.json !== true) await printHandlerMessages(incidents, context);
   if (truncated)
     terminal.err('The cluster has too many unhealthy tasks to read them all, so their counts are lower bounds.');
   if (incidents.length + problems.length > 0) return EXIT_CODES.checkFailed;
@@ -50,24 +48,19 @@ const HANDLER_MESSAGES_MAX = 10;
 /** An incident groups jobs by the type of their error, so this prints the message of one job of each. */
 async function printHandlerMessages(
   incidents: readonly Incident[],
-  client: ApiClient,
-  terminal: Terminal,
+  { terminal, client }: ClientContext,
 ): Promise<void> {
   const ofJobs = incidents.filter(({ kind, job }) => kind === 'failed_runs' && job !== undefined);
   for (const { tasks: [first] = [] } of ofJobs.slice(0, HANDLER_MESSAGES_MAX)) {
     if (first?.id === undefined) continue;
-    const task = await client.send({
-      route: 'readTask',
-      method: 'GET',
-      path: `/v1/tasks/${encodeURIComponent(first.id)}`,
-    });
+    const task = await client.send({ route: 'readTask', method: 'GET', path: buildTaskPath(first.id) });
     const message = task.ok ? task.json.last_run?.error_message : undefined;
     if (message) terminal.err(escapeControlCharacters(`Job ${first.id} (${first.name}) failed: ${message}`));
   }
 }
 
 /** Only the node's own status distinguishes a cluster without a leader from a node that is not a member. */
-async function printUnreadyReason(client: ApiClient, terminal: Terminal): Promise<void> {
+async function printUnreadyReason({ terminal, client }: ClientContext): Promise<void> {
   const response = await client.send({ route: 'readCluster', method: 'GET', path: '/v1/cluster' });
   if (!response.ok) return;
   const { node_id = '', reason } = response.json;
@@ -101,12 +94,7 @@ function formatStatus(report: HealthReport, width?: number): readonly string[] {
 
 function formatTitle(incident: Incident): string {
   const { kind = 'queued', target = null, limit = null, cause = null, task_count = 0 } = incident;
-  const tasks = (incident.tasks ?? []).map(({ id = '', namespace = null, key = null, name = null }) => ({
-    id,
-    namespace,
-    key,
-    name,
-  }));
+  const tasks = (incident.tasks ?? []).map(({ id, namespace, key, name }) => ({ id, namespace, key, name }));
   // A newer node may report a kind that has no title here.
   return formatIncident({ ...incident, kind, target, limit, cause, task_count, tasks }) ?? kind;
 }

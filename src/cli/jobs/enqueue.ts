@@ -2,9 +2,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { extractRawJson, extractRawJsonItems } from '../../lib/text/json-span.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { GROUP_CONCURRENCY_MAX } from '../../tasks/limits.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
-import { type ApiClient, sendWithRetries } from '../client/api-client.ts';
-import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
+import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
+import { sendWithRetries } from '../client/api-client.ts';
+import type { ClientContext } from '../client/client-action.ts';
+import { type OutputOptions, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { toJobFilter } from '../tasks/filter-options.ts';
 import { readBodyOption } from '../tasks/task-request.ts';
 import { describeOutcome } from '../tasks/terminal-views.ts';
@@ -18,10 +19,8 @@ interface EnqueueOptions
 /** How long `--wait` retries after gateway errors: enough for a node to restart, and for its proxy to notice. */
 const GATEWAY_OUTAGE_MS_MAX = 60_000;
 
-export async function enqueueJob(job: string, options: EnqueueOptions, context: CommandContext): Promise<ExitCode> {
-  const { terminal } = context;
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
+export async function enqueueJob(job: string, options: EnqueueOptions, context: ClientContext): Promise<ExitCode> {
+  const { terminal, client } = context;
   const data = options.data === undefined ? null : await readBodyOption(options.data, '--data');
   if (data?.ok === false) return printUsageError(terminal, data.error);
   const { key, group, groupConcurrency, url } = options;
@@ -48,7 +47,7 @@ export async function enqueueJob(job: string, options: EnqueueOptions, context: 
   const summary = `job ${escapeControlCharacters(id)} enqueued`;
   if (options.wait === true) {
     terminal.err(`${summary}; waiting for its result`);
-    return printResult(client, { id, run }, options, context);
+    return printResult({ id, run }, options, context);
   }
   if (options.json === true) return printJson(terminal, response);
   terminal.out(summary);
@@ -56,10 +55,9 @@ export async function enqueueJob(job: string, options: EnqueueOptions, context: 
 }
 
 async function printResult(
-  client: ApiClient,
   job: { readonly id: string; readonly run: number },
   { json }: OutputOptions,
-  { terminal }: CommandContext,
+  { terminal, client }: ClientContext,
 ): Promise<ExitCode> {
   const path = '/v1/jobs/results?wait=10s';
   const body = JSON.stringify({ jobs: [job] });

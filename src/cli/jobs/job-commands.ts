@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
-import { type ActionRunner, createAction } from '../action.ts';
+import type { ActionRunner } from '../action.ts';
+import { createClientAction } from '../client/client-action.ts';
 import { addTaskServerOptions, type OutputOptions } from '../client/server-options.ts';
 import { runAdminOperation } from '../cluster/cluster-commands.ts';
 import type { TaskFilterOptions } from '../tasks/bulk-change.ts';
@@ -15,7 +16,7 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
   add('list', 'list the job types with their counts')
     .argument('[APP]', 'only the job types of this app')
     .option('--json', "print the API's JSON")
-    .action(createAction(run, async () => (await import('./job-types.ts')).listJobTypes));
+    .action(createClientAction(run, async () => (await import('./job-types.ts')).listJobTypes));
 
   addForType('enqueue', 'enqueue one job')
     .option('--data <JSON>', 'the payload: JSON, or other text as a string; @FILE reads a file, @- standard input')
@@ -29,7 +30,7 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
     .option('--url <URL>', 'send the job to this endpoint instead of a worker')
     .option('--wait', 'wait for the job and print its result; exit with 5 if it fails')
     .option('--json', "print the API's JSON")
-    .action(createAction(run, async () => (await import('./enqueue.ts')).enqueueJob));
+    .action(createClientAction(run, async () => (await import('./enqueue.ts')).enqueueJob));
 
   for (const [action, description] of [
     ['pause', 'pause a job type; new jobs are accepted and wait'],
@@ -59,7 +60,5 @@ export function addJobCommands(program: Command, run: ActionRunner): void {
   addForType('retry', 'retry the dead letters of a job type')
     .option('--error-type <TYPE>', 'only runs whose last attempt threw this type of error')
     .option('--dry-run', 'only count them')
-    .action((job: string, options: TaskFilterOptions) =>
-      run(async (context) => (await import('./job-types.ts')).retryJobType({ ...options, job }, context)),
-    );
+    .action(createClientAction(run, async () => (await import('./job-types.ts')).retryJobType));
 }

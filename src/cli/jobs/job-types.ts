@@ -1,6 +1,7 @@
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ClientContext } from '../client/client-action.ts';
 import { fetchJobTypes, formatJobTypes } from '../client/job-type-table.ts';
-import { type OutputOptions, openClient, printFailure, printJson, printUsageError } from '../client/server-options.ts';
+import { type OutputOptions, printFailure, printJson, printUsageError } from '../client/server-options.ts';
 import { printLines } from '../client/show-response.ts';
 import { runBulkAction, type TaskFilterOptions } from '../tasks/bulk-change.ts';
 import { toJobFilter } from '../tasks/filter-options.ts';
@@ -8,11 +9,8 @@ import { toJobFilter } from '../tasks/filter-options.ts';
 export async function listJobTypes(
   app: string | undefined,
   options: OutputOptions,
-  context: CommandContext,
+  { terminal, client }: ClientContext,
 ): Promise<ExitCode> {
-  const { terminal } = context;
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
   const response = await fetchJobTypes(client, app);
   if (!response.ok) return printFailure(terminal, response);
   if (options.json === true) return printJson(terminal, response);
@@ -25,16 +23,16 @@ export async function listJobTypes(
 }
 
 /** Without a namespace, the filter of dead letters covers all namespaces, so an ambiguous type is refused. */
-export async function retryJobType(options: TaskFilterOptions, context: CommandContext): Promise<ExitCode> {
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
+export async function retryJobType(type: string, flags: TaskFilterOptions, context: ClientContext): Promise<ExitCode> {
+  const { terminal, client } = context;
+  const options = { ...flags, job: type };
   const { app, job } = toJobFilter(options);
   const response = await fetchJobTypes(client, app);
   // A token that is scoped to tags cannot list the types, and retries only its own jobs.
-  if (!response.ok && response.code !== 'forbidden') return printFailure(context.terminal, response);
+  if (!response.ok && response.code !== 'forbidden') return printFailure(terminal, response);
   const { items = [], truncated } = response.ok ? response.json : {};
   const mayBeForeign = truncated || items.some((type) => type.job === job && type.namespace);
   if (client.namespace !== null || !mayBeForeign) return runBulkAction('retry', options, context);
   const problem = 'a namespace may have this job type: give --namespace, or use "xcron task retry --job" for all';
-  return printUsageError(context.terminal, problem);
+  return printUsageError(terminal, problem);
 }

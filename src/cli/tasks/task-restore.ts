@@ -1,7 +1,8 @@
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ClientContext } from '../client/client-action.ts';
 import { resolveTask } from '../client/resolve-task.ts';
-import { type OutputOptions, openClient, printFailure } from '../client/server-options.ts';
+import { type OutputOptions, printFailure } from '../client/server-options.ts';
 import { printResponse } from '../client/show-response.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import { printWriteEffects } from '../client/write-effects.ts';
@@ -11,11 +12,8 @@ import { worseExitCode } from './task-change.ts';
 export async function restoreTasks(
   ids: readonly string[],
   options: OutputOptions,
-  context: CommandContext,
+  { terminal, client }: ClientContext,
 ): Promise<ExitCode> {
-  const { terminal } = context;
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
   let exit: ExitCode = EXIT_CODES.done;
   for (const id of ids) {
     const resolved = await resolveTask(client, id, 'change');

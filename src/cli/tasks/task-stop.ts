@@ -1,8 +1,9 @@
 import { toQueryString } from '../../lib/text/query-string.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { type CommandContext, EXIT_CODES, type ExitCode, printError } from '../action.ts';
+import { EXIT_CODES, type ExitCode, printError } from '../action.ts';
+import type { ClientContext } from '../client/client-action.ts';
 import { resolveTask } from '../client/resolve-task.ts';
-import { type OutputOptions, openClient, printFailure, printUsageError } from '../client/server-options.ts';
+import { type OutputOptions, printFailure, printUsageError } from '../client/server-options.ts';
 import { printResponse } from '../client/show-response.ts';
 import { buildTaskPath } from '../client/task-requests.ts';
 import type { ReceivedRun } from '../client/task-responses.ts';
@@ -15,11 +16,8 @@ export async function stopRun(
   id: string,
   number: number | undefined,
   options: OutputOptions,
-  context: CommandContext,
+  { terminal, client }: ClientContext,
 ): Promise<ExitCode> {
-  const { terminal } = context;
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
   const name = escapeControlCharacters(id);
   const resolved = await resolveTask(client, id, 'change');
   if (!resolved.ok) return printFailure(terminal, resolved.error);

@@ -1,6 +1,7 @@
 import { BY_HAND, runsByHand } from '../../lib/text/by-hand.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import type { ClientContext } from '../client/client-action.ts';
 import { resolveTask } from '../client/resolve-task.ts';
 import {
   formatNamespaceFlag,
@@ -55,10 +56,8 @@ export async function createTask(options: CreateOptions, context: CommandContext
 type UpdateOptions = OutputOptions & TaskFieldOptions;
 
 /** `xcron task update`: changes only the given fields of a task. */
-export async function updateTask(id: string, options: UpdateOptions, context: CommandContext): Promise<ExitCode> {
-  const { terminal } = context;
-  const client = openClient(options, context);
-  if (client === null) return EXIT_CODES.usage;
+export async function updateTask(id: string, options: UpdateOptions, context: ClientContext): Promise<ExitCode> {
+  const { terminal, client } = context;
   const request = await buildTaskRequestBody(options, true);
   if (!request.ok) return printUsageError(terminal, request.error);
   if (request.value === '{}') return printUsageError(terminal, 'give at least one change, such as --schedule @daily');
