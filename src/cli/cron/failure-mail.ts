@@ -4,14 +4,12 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import type { ReceivedRun } from '../../client/worker/worker-types.ts';
+import type { Environment } from '../../server/config/configuration.ts';
 import { isMailAddress } from '../../tasks/callbacks/mail-url.ts';
-import type { CommandContext } from '../action.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { omitOwnVariables } from './invocation.ts';
 import type { CronLine } from './load-crontab.ts';
 import { listRecipients } from './mailto.ts';
-
-type Environment = CommandContext['environment'];
 
 /** A run's result waits for the mail, so this and KILL_GRACE_MS must fit into DEADLINE_MARGIN_MS. */
 const SENDMAIL_TIMEOUT_MS = 15_000;

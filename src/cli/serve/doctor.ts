@@ -25,7 +25,7 @@ import { parseBackupLocation } from '../../node/recovery/backup-location.ts';
 import { detectSqliteVersion } from '../../node/recovery/offline-commands.ts';
 import { findSystemTzdata, isNewerThanBundled } from '../../node/system-tzdata.ts';
 import { CALENDAR_EXPIRY_WARNING_DAYS } from '../../schedule/limits.ts';
-import type { NodeFlags } from '../../server/config/configuration.ts';
+import type { Environment, NodeFlags } from '../../server/config/configuration.ts';
 import { extractUrlHost, getCertificateFiles } from '../../server/config/configuration-rules.ts';
 import { describeListenError, formatHttpUrl, probeListenAddress } from '../../server/config/listen-address.ts';
 import { findPathMistake } from '../../server/config/new-node-checks.ts';
@@ -37,6 +37,7 @@ import { readNatsServerFiles } from '../../server/nats-server-files.ts';
 import { findNatsServer } from '../../server/nats-server-program.ts';
 import { createBackupDestination } from '../../server/scheduled-backups.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
+import { formatNameList } from '../terminal.ts';
 import { locateOwnNode } from './own-node.ts';
 import { loadConfigurationOrReport } from './print-problems.ts';
 import { formatTimeZoneHint } from './time-zone-hint.ts';
@@ -46,7 +47,7 @@ interface CheckResult {
   readonly verdict: 'ok' | 'warning' | 'failed';
   readonly message: string;
   /** The exit code of a failed check. */
-  readonly exit: ExitCode;
+  readonly exit?: ExitCode;
 }
 
 const FSYNC_ROUNDS = 30;
@@ -67,17 +68,11 @@ const CENTURY_END_MS = Date.UTC(2100, 0, 1);
  */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-const checkResult = (
-  name: string,
-  verdict: CheckResult['verdict'],
-  message: string,
-  exit: ExitCode = EXIT_CODES.done,
-): CheckResult => ({
-  name,
-  verdict,
-  message,
-  exit,
-});
+const passed = (name: string, message: string): CheckResult => ({ name, verdict: 'ok', message });
+const warned = (name: string, message: string): CheckResult => ({ name, verdict: 'warning', message });
+function failed(name: string, message: string, exit: ExitCode = EXIT_CODES.usage): CheckResult {
+  return { name, verdict: 'failed', message, exit };
+}
 
 /**
  * `xcron doctor`: checks whether a node can run here. Each check performs the real operation: it writes a file, binds
@@ -91,14 +86,14 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
   const certificate = getCertificateFiles(configuration.values);
   const timeZoneHint = formatTimeZoneHint(configuration, environment);
   const results = [
-    checkResult('Node', 'ok', `${process.versions.node} on ${process.platform} ${process.arch}`),
+    passed('Node', `${process.versions.node} on ${process.platform} ${process.arch}`),
     checkSqlite(),
     checkDirectory(dataDir),
     ...(secretsDir === null && signature === null ? [] : [checkSecrets(configuration.values, environment)]),
     ...(await checkCredentials(configuration.values, environment)),
     await checkClock(),
     checkTimeZones(environment),
-    ...(timeZoneHint === null ? [] : [checkResult('time zones', 'warning', timeZoneHint)]),
+    ...(timeZoneHint === null ? [] : [warned('time zones', timeZoneHint)]),
     ...(certificate === null ? [] : [checkCertificate(certificate)]),
     ...(natsServerConfig === null ? [] : [checkNatsServer(environment), ...checkNatsCertificate(natsServerConfig)]),
     ...(await checkBackups(configuration.values, environment)),
@@ -109,26 +104,24 @@ export async function runDoctor(flags: NodeFlags, { terminal, environment }: Com
     terminal.out(`${verdict.padEnd(7)}  ${name.padEnd(14)}  ${escapeControlCharacters(message)}`);
   }
   // biome-ignore lint/complexity/useMathMinMax: `Math.max` would widen the type.
-  return results.reduce<ExitCode>((worst, { exit }) => (exit > worst ? exit : worst), EXIT_CODES.done);
+  return results.reduce<ExitCode>((worst, { exit = worst }) => (exit > worst ? exit : worst), EXIT_CODES.done);
 }
 
 function checkSqlite(): CheckResult {
   const support = detectSqliteVersion();
   return support.ok
-    ? checkResult('SQLite', 'ok', support.value)
-    : checkResult('SQLite', 'failed', `${support.error.message}. ${support.error.remedy}`, EXIT_CODES.storage);
+    ? passed('SQLite', support.value)
+    : failed('SQLite', `${support.error.message}. ${support.error.remedy}`, EXIT_CODES.storage);
 }
 
-function checkNatsServer(environment: CommandContext['environment']): CheckResult {
+function checkNatsServer(environment: Environment): CheckResult {
   const program = findNatsServer(environment);
-  return program.ok
-    ? checkResult('nats-server', 'ok', program.value.version)
-    : checkResult('nats-server', 'failed', program.error, EXIT_CODES.usage);
+  return program.ok ? passed('nats-server', program.value.version) : failed('nats-server', program.error);
 }
 
 function checkCertificate(files: CertificateFiles): CheckResult {
   const read = readCertificate(files);
-  if (!read.ok) return checkResult('certificate', 'failed', read.error, EXIT_CODES.usage);
+  if (!read.ok) return failed('certificate', read.error);
   return checkExpiry('', read.value.expiresAtMs);
 }
 
@@ -149,65 +142,54 @@ function checkExpiry(
   warnAtMs = expiresAtMs - CERTIFICATE_WARNING_MS,
 ): CheckResult {
   const when = `${expiresAtMs <= Date.now() ? 'expired' : 'expires'} ${new Date(expiresAtMs).toISOString()}`;
-  return checkResult('certificate', Date.now() > warnAtMs ? 'warning' : 'ok', `${prefix}${when}`);
+  return (Date.now() > warnAtMs ? warned : passed)('certificate', `${prefix}${when}`);
 }
 
 function checkDirectory(dataDir: string): CheckResult {
   const wanted = resolve(dataDir);
   const directory = findExistingAncestor(wanted);
   const checkName = 'data directory';
-  const failed = (message: string): CheckResult => checkResult(checkName, 'failed', message, EXIT_CODES.storage);
+  const unusable = (message: string): CheckResult => failed(checkName, message, EXIT_CODES.storage);
   const mistake = directory === wanted ? null : findPathMistake(dataDir);
-  if (mistake !== null) return checkResult(checkName, 'failed', `"${dataDir}" ${mistake}`, EXIT_CODES.usage);
-  if (!statSync(directory).isDirectory()) return failed(`${directory} is a file; --data-dir must name a directory`);
+  if (mistake !== null) return failed(checkName, `"${dataDir}" ${mistake}`);
+  if (!statSync(directory).isDirectory()) return unusable(`${directory} is a file; --data-dir must name a directory`);
   try {
     accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
     const medianMs = measureMedianFsyncMs(directory);
     const speed = `${medianMs.toFixed(2)} ms for a write with fsync (median of ${FSYNC_ROUNDS})`;
     const where = directory === wanted ? wanted : `${wanted} (will be created in ${directory})`;
-    if (medianMs <= FSYNC_WARNING_MS) return checkResult(checkName, 'ok', `${where}, ${speed}`);
-    return checkResult(
-      checkName,
-      'warning',
-      `${where}, ${speed}: this is slow, and every acknowledged write waits for it`,
-    );
+    if (medianMs <= FSYNC_WARNING_MS) return passed(checkName, `${where}, ${speed}`);
+    return warned(checkName, `${where}, ${speed}: this is slow, and every acknowledged write waits for it`);
   } catch (error) {
-    return failed(`${directory} cannot be written: ${error instanceof Error ? error.message : String(error)}`);
+    return unusable(`${directory} cannot be written: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 
 const BACKUP_TEST_TIMEOUT_MS = 60_000;
 
-async function checkBackups(
-  values: SettingValues,
-  environment: CommandContext['environment'],
-): Promise<readonly CheckResult[]> {
+async function checkBackups(values: SettingValues, environment: Environment): Promise<readonly CheckResult[]> {
   const location = values.backupTo === null ? null : parseBackupLocation(values.backupTo);
   // A directory that this command created could belong to another user than the node's.
   const backupTo = location?.kind === 'path' ? findExistingAncestor(resolve(location.path)) : values.backupTo;
   const destination = createBackupDestination({ ...values, backupTo }, environment);
   if (destination === null) return [];
   const tested = await testDestination(destination, AbortSignal.timeout(BACKUP_TEST_TIMEOUT_MS));
-  if (!tested.ok) return [checkResult('backups', 'failed', tested.error, EXIT_CODES.storage)];
-  return [checkResult('backups', 'ok', `a test file in ${backupTo} was written, read and deleted`)];
+  if (!tested.ok) return [failed('backups', tested.error, EXIT_CODES.storage)];
+  return [passed('backups', `a test file in ${backupTo} was written, read and deleted`)];
 }
 
-const SECRETS_SHOWN_MAX = 20;
 const SECRET_WARNINGS_SHOWN_MAX = 5;
 
-async function checkCredentials(
-  values: SettingValues,
-  environment: CommandContext['environment'],
-): Promise<readonly CheckResult[]> {
+async function checkCredentials(values: SettingValues, environment: Environment): Promise<readonly CheckResult[]> {
   const opened = await CredentialsWatcher.open(values, environment);
-  if (!opened.ok) return [checkResult('credentials', 'failed', opened.error, EXIT_CODES.usage)];
+  if (!opened.ok) return [failed('credentials', opened.error)];
   if (opened.value === undefined) return [];
   const certificates = [...new Set(opened.value.current.certificates.values())];
   return [
     ...[...opened.value.current.oauth2.values(), ...certificates].map(({ name, origins, namespaces }) => {
-      if (origins.length === 0) return checkResult('credentials', 'ok', `${name} is reserved for --smtp-oauth`);
+      if (origins.length === 0) return passed('credentials', `${name} is reserved for --smtp-oauth`);
       const tasks = namespaces === null ? 'all tasks' : `the tasks in ${namespaces.join(', ')}`;
-      return checkResult('credentials', 'ok', `${name} serves ${origins.join(', ')} for ${tasks}`);
+      return passed('credentials', `${name} serves ${origins.join(', ')} for ${tasks}`);
     }),
     ...certificates.map(({ name, expiresAtMs, warnAtMs }) =>
       checkExpiry(`the client certificate ${name} `, expiresAtMs, warnAtMs),
@@ -216,7 +198,7 @@ async function checkCredentials(
 }
 
 /** Checks the task secrets. Only their names are printed, never their values (invariant I11). */
-export function checkSecrets(values: SettingValues, environment: CommandContext['environment']): CheckResult {
+export function checkSecrets(values: SettingValues, environment: Environment): CheckResult {
   const { secretsDir, signature } = values;
   const checkName = 'secrets';
   const directory = secretsDir === null ? null : resolve(secretsDir);
@@ -225,7 +207,7 @@ export function checkSecrets(values: SettingValues, environment: CommandContext[
   const onWarning = (_: string, warning: string): unknown => warnings.add(warning);
   const secrets = createSecretStore({ clock: systemClock, directory, environment, onWarning });
   const problem = findSecretsProblem(values, environment, onWarning);
-  if (problem !== undefined) return checkResult(checkName, 'failed', problem, EXIT_CODES.usage);
+  if (problem !== undefined) return failed(checkName, problem);
   try {
     const names = directory === null ? [] : listSecretFiles(directory);
     for (const name of names.sort()) {
@@ -235,30 +217,17 @@ export function checkSecrets(values: SettingValues, environment: CommandContext[
         warnings.add(namespace === undefined ? found.error : `in the namespace ${namespace}, ${found.error}`);
     }
     const shown = names.length === 0 && signature !== null ? [signature] : names;
-    if (warnings.size > 0)
-      return checkResult(
-        checkName,
-        'warning',
-        `${where}: ${joinWithLimit([...warnings], SECRET_WARNINGS_SHOWN_MAX, '; ')}`,
-      );
-    return checkResult(
-      checkName,
-      'ok',
-      shown.length === 0 ? `${where} is empty` : `${joinWithLimit(shown, SECRETS_SHOWN_MAX, ', ')} in ${where}`,
-    );
+    if (warnings.size > 0) return warned(checkName, `${where}: ${formatSecretWarnings([...warnings])}`);
+    return passed(checkName, shown.length === 0 ? `${where} is empty` : `${formatNameList(shown)} in ${where}`);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    return checkResult(
-      checkName,
-      'warning',
-      `${where} cannot be read, and callbacks that need a secret from it fail: ${why}`,
-    );
+    return warned(checkName, `${where} cannot be read, and callbacks that need a secret from it fail: ${why}`);
   }
 }
 
-function joinWithLimit(items: readonly string[], shownMax: number, separator: string): string {
-  const more = items.length > shownMax ? ` and ${items.length - shownMax} more` : '';
-  return `${items.slice(0, shownMax).join(separator)}${more}`;
+function formatSecretWarnings(warnings: readonly string[]): string {
+  const omitted = warnings.length - SECRET_WARNINGS_SHOWN_MAX;
+  return `${warnings.slice(0, SECRET_WARNINGS_SHOWN_MAX).join('; ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
 }
 
 function findExistingAncestor(path: string): string {
@@ -292,21 +261,12 @@ async function checkClock(): Promise<CheckResult> {
   const driftMs = Date.now() - wallMs - (performance.now() - monotonicMs);
   const now = new Date(wallMs).toISOString();
   if (wallMs < EARLIEST_PLAUSIBLE_MS || wallMs > CENTURY_END_MS) {
-    return checkResult(
-      'clock',
-      'failed',
-      `the system time is ${now}; set it, and synchronize it with NTP`,
-      EXIT_CODES.usage,
-    );
+    return failed('clock', `the system time is ${now}; set it, and synchronize it with NTP`);
   }
   if (Math.abs(driftMs) > CLOCK_DRIFT_MS_MAX) {
-    return checkResult(
-      'clock',
-      'warning',
-      `it jumped by ${Math.round(driftMs)} ms during this check; synchronize it with NTP`,
-    );
+    return warned('clock', `it jumped by ${Math.round(driftMs)} ms during this check; synchronize it with NTP`);
   }
-  return checkResult('clock', 'ok', now);
+  return passed('clock', now);
 }
 
 const UPDATE_TZDATA_HINT =
@@ -316,7 +276,7 @@ const UPDATE_TZDATA_HINT =
  * Checks the age of the time zone data. Time zone rules change several times a year, so data that is two calendar years
  * old is wrong for some zone.
  */
-function checkTimeZones(environment: CommandContext['environment']): CheckResult {
+function checkTimeZones(environment: Environment): CheckResult {
   const system = findSystemTzdata(environment);
   const bundledVersion = process.versions.tz ?? 'unknown';
   const usesSystemData = system !== null && isNewerThanBundled(system);
@@ -326,46 +286,43 @@ function checkTimeZones(environment: CommandContext['environment']): CheckResult
     : `from Node; ${system === null ? 'the system has none' : `${system.directory} has ${system.version}`}`;
   const message = `tzdata version ${used}, ${provenance}`;
   const isOld = Number.parseInt(used, 10) < new Date().getUTCFullYear() - 1;
-  return checkResult('time zones', isOld ? 'warning' : 'ok', isOld ? `${message}: ${UPDATE_TZDATA_HINT}` : message);
+  return isOld ? warned('time zones', `${message}: ${UPDATE_TZDATA_HINT}`) : passed('time zones', message);
 }
 
 /** Other machines cannot reach an API on `0.0.0.0` if its name has only IPv6 addresses. */
-async function checkAddressFamily({
-  httpHost,
-  httpUrl,
-  natsServerConfig,
-}: SettingValues): Promise<readonly CheckResult[]> {
+async function checkAddressFamily(values: SettingValues): Promise<readonly CheckResult[]> {
+  const { httpHost, httpUrl, natsServerConfig } = values;
   if (httpHost !== '0.0.0.0' || httpUrl === null || natsServerConfig === null) return [];
   const host = extractUrlHost(httpUrl);
   const addresses = await lookup(host, { all: true }).catch(() => []);
   if (addresses.length === 0 || addresses.some(({ family }) => family === 4)) return [];
   const message = `${host} has only IPv6 addresses, but the API listens on IPv4 only: set http_host = "::"`;
-  return [checkResult('address', 'warning', message)];
+  return [warned('address', message)];
 }
 
 async function checkPort(values: SettingValues): Promise<readonly CheckResult[]> {
   const { httpHost: host, httpPort: port } = values;
   const error = await probeListenAddress(host, port);
   const where = formatHttpUrl(host, port, getCertificateFiles(values) !== null);
-  if (error === null) return [checkResult('port', 'ok', port === 0 ? `any free port on ${host}` : `${where} is free`)];
+  if (error === null) return [passed('port', port === 0 ? `any free port on ${host}` : `${where} is free`)];
   const node = locateOwnNode(values);
-  if (!node.ok) return [checkResult('port', 'failed', `${where} is not free, and ${node.error}`, EXIT_CODES.usage)];
+  if (!node.ok) return [failed('port', `${where} is not free, and ${node.error}`)];
   const { url } = node.value;
   const token = node.value.readToken();
   const nodeWarnings = error.code === 'EADDRINUSE' ? await fetchNodeWarnings(url, token) : null;
   if (!nodeWarnings?.ok) {
     const message = nodeWarnings?.error ?? describeListenError(error, host, port);
-    return [checkResult('port', 'failed', message, EXIT_CODES.usage)];
+    return [failed('port', message)];
   }
   const metrics = await fetchMetrics(url, token);
   const calendarWarnings = metrics.ok ? describeExpiringCalendars(metrics.value, Date.now()) : [metrics.error];
   const problems = await fetchProblems(url, token);
   return [
-    checkResult('port', 'warning', `an xcron node is already running at ${where}`),
-    ...nodeWarnings.value.map((message) => checkResult('running node', 'warning', message)),
+    warned('port', `an xcron node is already running at ${where}`),
+    ...nodeWarnings.value.map((message) => warned('running node', message)),
     ...(metrics.ok ? checkCertificatesInUse(metrics.value) : []),
-    ...calendarWarnings.map((message) => checkResult('calendars', 'warning', message)),
-    ...problems.map((message) => checkResult('cluster', 'warning', message)),
+    ...calendarWarnings.map((message) => warned('calendars', message)),
+    ...problems.map((message) => warned('cluster', message)),
   ];
 }
 

@@ -1,11 +1,9 @@
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { type LoadConfigurationResult, loadConfiguration, type NodeFlags } from '../../server/config/configuration.ts';
+import { type Configuration, loadConfiguration, type NodeFlags } from '../../server/config/configuration.ts';
 import { readSmallTextFile } from '../../server/config/read-text-file.ts';
 import type { StorageDiagnosis } from '../../server/storage-failure.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
 import type { Terminal } from '../terminal.ts';
-
-export type Configuration = Extract<LoadConfigurationResult, { ok: true }>;
 
 /** Loads the configuration and prints its warnings. If it is invalid, prints all errors and returns null. */
 export function loadConfigurationOrReport(

@@ -2,12 +2,17 @@ import { existsSync } from 'node:fs';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
 import { hasNodeData } from '../../node/startup/detect-data-dir.ts';
 import { prewarm } from '../../node/startup/prewarm.ts';
-import { formatConfiguration, loadPeeringSettings, type NodeFlags } from '../../server/config/configuration.ts';
+import {
+  type Configuration,
+  formatConfiguration,
+  loadPeeringSettings,
+  type NodeFlags,
+} from '../../server/config/configuration.ts';
 import { getCertificateFiles } from '../../server/config/configuration-rules.ts';
 import { checkNewNode } from '../../server/config/new-node-checks.ts';
 import { readAsciiParts } from '../../server/config/read-text-file.ts';
 import { type CommandContext, EXIT_CODES, type ExitCode } from '../action.ts';
-import { type Configuration, loadConfigurationOrReport } from './print-problems.ts';
+import { loadConfigurationOrReport } from './print-problems.ts';
 import type { NodeCompanion } from './run-node.ts';
 import { formatTimeZoneHint } from './time-zone-hint.ts';
 
@@ -19,7 +24,8 @@ import { formatTimeZoneHint } from './time-zone-hint.ts';
 const POOL_THREADS_MIN = 32;
 
 /** `xcron serve`: validates the configuration before loading any heavy module, and then runs the node. */
-export async function serve(flags: NodeFlags, printConfig: boolean, context: CommandContext): Promise<ExitCode> {
+export async function serve(flags: NodeFlags, context: CommandContext): Promise<ExitCode> {
+  const printConfig = flags.printConfig === true;
   const configuration = loadConfigurationOrReport(flags, context.environment, context.terminal);
   if (configuration === null) return EXIT_CODES.usage;
   if (printConfig)
@@ -37,7 +43,6 @@ export async function checkNode(
   const problems = checkNewNode(configuration, {
     environment,
     workingDirectory: process.cwd(),
-    configurationFile: configuration.file,
     exists: existsSync,
     holdsNode: hasNodeData,
   }).concat(isDryRun ? await checkFiles(configuration, environment) : []);

@@ -1,11 +1,10 @@
 import { parseZoneName } from '../../schedule/zones/parse-zone.ts';
-import type { CommandContext } from '../action.ts';
-import type { Configuration } from './print-problems.ts';
+import type { Configuration, Environment } from '../../server/config/configuration.ts';
 
 const UTC_NAME = /^:?(?:Etc\/)?(?:UTC|UCT|GMT|Universal|Zulu)$/i;
 
 /** `TZ` sets the time zone of most containers, so users expect schedules to follow it. */
-export function formatTimeZoneHint({ sources }: Configuration, { TZ }: CommandContext['environment']): string | null {
+export function formatTimeZoneHint({ sources }: Configuration, { TZ }: Environment): string | null {
   if (!TZ || UTC_NAME.test(TZ) || sources.defaultTimezone !== 'default') return null;
   const timeZone = parseZoneName(TZ.replace(/^:/, ''))?.name;
   if (timeZone === undefined) return null;

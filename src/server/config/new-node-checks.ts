@@ -2,7 +2,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { findClosestName, findPasteArtifact, suggestName } from '../../lib/text/did-you-mean.ts';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import { escapeControlCharacters } from '../../lib/text/untrusted-text.ts';
-import { KNOWN_VARIABLES, type LoadConfigurationResult, listUnknownVariables } from './configuration.ts';
+import { type Configuration, type Environment, KNOWN_VARIABLES, listUnknownVariables } from './configuration.ts';
 import { findSecretsProblem } from './secrets-problem.ts';
 import { type SettingName, toCliFlag, toEnvVarName } from './settings.ts';
 
@@ -14,27 +14,21 @@ import { type SettingName, toCliFlag, toEnvVarName } from './settings.ts';
  */
 
 /** The environment and file system access that the checks need. */
-export interface NewNodeCheckContext {
-  readonly environment: Readonly<Record<string, string | undefined>>;
+interface NewNodeCheckContext {
+  readonly environment: Environment;
   readonly workingDirectory: string;
-  /** The path of the configuration file, or null if there is none. */
-  readonly configurationFile: string | null;
   readonly exists: (directory: string) => boolean;
   readonly holdsNode: (directory: string) => boolean;
 }
 
-type LoadedConfiguration = Extract<LoadConfigurationResult, { ok: true }>;
-
-export function checkNewNode(
-  { values, sources, newNodeErrors }: LoadedConfiguration,
-  context: NewNodeCheckContext,
-): readonly string[] {
+export function checkNewNode(configuration: Configuration, context: NewNodeCheckContext): readonly string[] {
+  const { values, sources, newNodeErrors } = configuration;
   const directory = resolve(context.workingDirectory, values.dataDir);
   if (context.holdsNode(directory)) return [];
   const newNodeNote = `${escapeControlCharacters(directory)} contains no node yet, so a new one without tasks would be created there`;
   const problems = [
     ...newNodeErrors,
-    ...findMisspelledVariables(sources, context.environment).map((typo) => `${typo}; ${newNodeNote}`),
+    ...findMisspelledVariables(configuration, context.environment).map((typo) => `${typo}; ${newNodeNote}`),
   ];
   const secretsProblem = findSecretsProblem(values, context.environment);
   if (secretsProblem !== undefined) problems.push(secretsProblem);
@@ -46,7 +40,7 @@ export function checkNewNode(
   if (mistake !== null) {
     problems.push(`data_dir = "${escapeControlCharacters(values.dataDir)}" (from ${sources.dataDir}) ${mistake}`);
   } else if (!isAbsolute(values.dataDir)) {
-    const other = findNodeInOtherDirectory(values.dataDir, directory, context);
+    const other = findNodeInOtherDirectory(configuration, context);
     if (other !== undefined) {
       problems.push(
         `data_dir = "${escapeControlCharacters(values.dataDir)}" resolves to ${escapeControlCharacters(directory)} here, but there is a node in ${escapeControlCharacters(other)}. ` +
@@ -78,10 +72,7 @@ export function findPathMistake(path: string): string | null {
 /** The settings that determine where a node's tasks are stored, and which nodes share them. */
 const IDENTITY_SETTINGS: readonly SettingName[] = ['dataDir', 'peers', 'join', 'natsUrl'];
 
-function findMisspelledVariables(
-  sources: LoadedConfiguration['sources'],
-  environment: NewNodeCheckContext['environment'],
-): readonly string[] {
+function findMisspelledVariables({ sources }: Configuration, environment: Environment): readonly string[] {
   const missing = IDENTITY_SETTINGS.filter((name) => sources[name] === 'default').map(toEnvVarName);
   return listUnknownVariables(environment).flatMap((name) => {
     // For a service named xcron, container platforms set variables such as XCRON_PORT and XCRON_SERVICE_HOST.
@@ -98,9 +89,9 @@ function findMisspelledVariables(
  * Searches for an existing node at the same relative path, resolved against the directory of the configuration file and
  * against each parent of the working directory.
  */
-function findNodeInOtherDirectory(path: string, directory: string, context: NewNodeCheckContext): string | undefined {
-  const { workingDirectory, configurationFile, holdsNode } = context;
-  const from = configurationFile === null ? [] : [dirname(resolve(workingDirectory, configurationFile))];
+function findNodeInOtherDirectory({ values, file }: Configuration, context: NewNodeCheckContext): string | undefined {
+  const { workingDirectory, holdsNode } = context;
+  const from = file === null ? [] : [dirname(resolve(workingDirectory, file))];
   for (let parent = dirname(workingDirectory); parent !== dirname(parent); parent = dirname(parent)) from.push(parent);
-  return from.map((start) => join(start, path)).find((other) => other !== directory && holdsNode(other));
+  return from.map((start) => join(start, values.dataDir)).find((other) => holdsNode(other));
 }

@@ -34,7 +34,6 @@ function startupErrors({
   return checkNewNode(loaded, {
     environment,
     workingDirectory: '/srv/app',
-    configurationFile: loaded.file,
     exists: (directory) => [...nodes, ...empty].includes(directory),
     holdsNode: (directory) => nodes.includes(directory),
   });
