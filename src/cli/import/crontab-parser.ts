@@ -1,3 +1,4 @@
+import { ok, type Result, refused } from '../../lib/base/result.ts';
 import { normalizeLineEndings } from '../../lib/text/text-encoding.ts';
 import { normalizeCron, tokenize } from '../../schedule/cron/cron-expression.ts';
 import { shortenNames } from '../../schedule/cron/cron-fields.ts';
@@ -65,7 +66,7 @@ interface CrontabParseOptions {
  */
 export function parseCrontabFile(text: string, { path = '', users }: CrontabParseOptions = {}): CrontabFile {
   const tasks: CrontabTask[] = [];
-  const refused: LineDiagnostic[] = [];
+  const rejected: LineDiagnostic[] = [];
   const settings: LineDiagnostic[] = [];
   let zone: Zone = { name: null, problem: null };
   let delayMinutes = 0;
@@ -75,7 +76,7 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
   const found = users === undefined ? detectUserColumn(hints) : ({ kind: users ? 'all' : 'none' } as const);
   if (found.kind === 'unclear') {
     const ambiguityError = `line ${found.line}: is "${found.word}" the user who runs the command, as in /etc/cron.d, or the command itself? Add --users or --no-users`;
-    return { tasks, refused, settings, hasUsers: false, system, ambiguityError };
+    return { tasks, refused: rejected, settings, hasUsers: false, system, ambiguityError };
   }
   const hasUsers = found.kind === 'all';
   for (const [index, raw] of lines.entries()) {
@@ -83,39 +84,22 @@ export function parseCrontabFile(text: string, { path = '', users }: CrontabPars
     const content = raw.trim();
     // Text that was pasted from a chat may be wrapped in Markdown code fences.
     if (content === '' || content.startsWith('#') || /^```\w*$/.test(content)) continue;
-    const parsed = parseLine(content, zone, line, hasUsers);
-    switch (parsed.kind) {
-      case 'zone':
-        zone = parsed.zone;
-        if (zone.problem !== null) refused.push({ line, reason: zone.problem });
-        break;
-      case 'delay':
-        delayMinutes = parsed.minutes;
-        break;
-      case 'setting':
-        settings.push({ line, reason: parsed.name });
-        break;
-      case 'refused':
-        refused.push({ line, reason: parsed.reason });
-        break;
-      case 'task': {
-        const { schedule, written } = parsed;
-        const invocation = parseCronCommand(parsed.command);
-        const delay = delayMinutes === 0 ? {} : { delayMinutes };
-        const isTruncated = isTruncatedByPercent(invocation);
-        // BusyBox and supercronic treat a percent sign literally.
-        const isPercentLiteral = isTruncated && (system === 'busybox' || system === 'supercronic');
-        const [variable] = findCommandVariables(written);
-        if (variable) refused.push({ line, reason: `only xcron cron sets ${variable}: run this line with it` });
-        else if (isTruncated && !isPercentLiteral) refused.push({ line, reason: UNESCAPED_PERCENT_MESSAGE });
-        else {
-          const run = isPercentLiteral ? { command: parsed.command } : invocation;
-          tasks.push({ line, timezone: zone.name, schedule, ...delay, ...run, written });
-        }
-      }
-    }
+    const reject = (reason: string): void => void rejected.push({ line, reason });
+    const problem = findLineProblem(content);
+    const [, name, quoted = ''] = (problem === null && VARIABLE_ASSIGNMENT.exec(content)) || [];
+    const value = unquote(quoted);
+    if (problem !== null) reject(problem);
+    else if (name === undefined) {
+      const task = zone.problem === null ? readTask(content, hasUsers, system) : refused(zone.problem);
+      if (!task.ok) reject(task.error);
+      else tasks.push({ line, timezone: zone.name, ...(delayMinutes > 0 && { delayMinutes }), ...task.value });
+    } else if (unquote(name) === 'CRON_TZ') {
+      zone = readZone(value, line);
+      if (zone.problem !== null) reject(zone.problem);
+    } else if (name === 'RANDOM_DELAY' && /^[0-9]{1,4}$/.test(value)) delayMinutes = Number(value);
+    else settings.push({ line, reason: unquote(name) });
   }
-  const file = { tasks, refused, settings, hasUsers, system };
+  const file = { tasks, refused: rejected, settings, hasUsers, system };
   if (found.kind !== 'suspected') return file;
   const where = `line${found.lines.length > 1 ? 's' : ''} ${formatRanges(found.lines.slice(0, WARNED_LINES_MAX))}`;
   const userWarning = `${where}${found.lines.length > WARNED_LINES_MAX ? ' and more' : ''}: "${found.word}" is imported as part of the command. If it is a user name, as in /etc/cron.d, import with --users; otherwise --no-users hides this warning`;
@@ -130,8 +114,7 @@ export function collectHints(lines: readonly string[], path: string): UserColumn
     if (content.startsWith('#')) comments.push(content);
     else if (!VARIABLE_ASSIGNMENT.test(content)) {
       const read = readEntry(content);
-      if (read.kind !== 'task') continue;
-      commands.push({ line: index + 1, command: read.command, hasYear: read.hasYear });
+      if (read.ok) commands.push({ line: index + 1, command: read.value.command, hasYear: read.value.hasYear });
     }
   }
   return { path, comments, commands };
@@ -196,18 +179,8 @@ interface Zone {
   readonly problem: string | null;
 }
 
-type ParsedLine =
-  | { readonly kind: 'zone'; readonly zone: Zone }
-  | { readonly kind: 'delay'; readonly minutes: number }
-  | { readonly kind: 'setting'; readonly name: string }
-  | {
-      readonly kind: 'task';
-      readonly schedule: string;
-      readonly command: string;
-      readonly written: string;
-      readonly hasYear: boolean;
-    }
-  | { readonly kind: 'refused'; readonly reason: string };
+/** A job line, split after its schedule. `command` still includes any user column. */
+type ParsedLine = Result<{ readonly schedule: string; readonly command: string; readonly hasYear: boolean }, string>;
 
 /** cron takes any word as a name (`load_env` in cronie's env.c). Comments and spreadsheet rows are excluded here. */
 const VARIABLE_ASSIGNMENT = /^([^\s=#,;"'\p{C}]+|"[^"]*"|'[^']*')\s*=\s*(.*)$/u;
@@ -224,31 +197,36 @@ export function findLineProblem(content: string): string | null {
     : null;
 }
 
-function parseLine(content: string, zone: Zone, line: number, hasUsers: boolean): ParsedLine {
-  const problem = findLineProblem(content);
-  if (problem !== null) return rejectLine(problem);
-  const [, name, value = ''] = VARIABLE_ASSIGNMENT.exec(content) ?? [];
-  if (name !== undefined && unquote(name) === 'CRON_TZ') return { kind: 'zone', zone: readZone(unquote(value), line) };
-  if (name === 'RANDOM_DELAY' && /^[0-9]{1,4}$/.test(unquote(value)))
-    return { kind: 'delay', minutes: Number(unquote(value)) };
-  if (name !== undefined) return { kind: 'setting', name: unquote(name) };
-  if (zone.problem !== null) return rejectLine(zone.problem);
+function readTask(
+  content: string,
+  hasUsers: boolean,
+  system: SchedulerDialect | null,
+): Result<Omit<CrontabTask, 'line' | 'timezone'>, string> {
   const read = readEntry(content);
-  if (read.kind !== 'task') return read;
-  if (hasUsers) return stripUserColumn(read.schedule, read.command);
-  const user = findLeadingUser(read.command);
-  return user === null
-    ? read
-    : rejectLine(
-        `"${user}" is a user name, and only a system crontab has one before the command: remove it from this line`,
-      );
+  if (!read.ok) return read;
+  const written = read.value.command;
+  const user = hasUsers ? null : findLeadingUser(written);
+  if (user !== null)
+    return refused(
+      `"${user}" is a user name, and only a system crontab has one before the command: remove it from this line`,
+    );
+  const stripped = hasUsers ? stripUserColumn(read.value.schedule, written) : read;
+  if (!stripped.ok) return stripped;
+  const { schedule, command } = stripped.value;
+  const [variable] = findCommandVariables(written);
+  if (variable) return refused(`only xcron cron sets ${variable}: run this line with it`);
+  const invocation = parseCronCommand(command);
+  if (!isTruncatedByPercent(invocation)) return ok({ schedule, ...invocation, written });
+  // BusyBox and supercronic treat a percent sign literally.
+  const isPercentLiteral = system === 'busybox' || system === 'supercronic';
+  return isPercentLiteral ? ok({ schedule, command, written }) : refused(UNESCAPED_PERCENT_MESSAGE);
 }
 
 function readEntry(content: string): ParsedLine {
-  if (isSpreadsheetRow(content)) return rejectLine(SPREADSHEET_MESSAGE);
+  if (isSpreadsheetRow(content)) return refused(SPREADSHEET_MESSAGE);
   // In some versions of cron, a dash before the first field turns off logging for the command.
   const entry = content.replace(/^-(?=[^\s-])/, '');
-  if (isAnacron(entry)) return rejectLine(ANACRON_MESSAGE);
+  if (isAnacron(entry)) return refused(ANACRON_MESSAGE);
   return entry.startsWith('@') ? readMacro(entry) : readFields(entry);
 }
 
@@ -266,15 +244,14 @@ const ANACRON_MESSAGE =
 function stripUserColumn(schedule: string, command: string): ParsedLine {
   const [user, rest] = splitLeadingWords(command, 1);
   const shown = JSON.stringify(user.slice(0, 64));
-  if (rest === '') return rejectLine(`there is no command after ${shown}, which is the user name in a system crontab`);
+  if (rest === '') return refused(`there is no command after ${shown}, which is the user name in a system crontab`);
   return mayStartWithUser(command)
     ? taskLine(schedule, rest, command)
-    : rejectLine(
+    : refused(
         `${shown} is not a user name, and a system crontab needs one before the command: add one, or use --no-users`,
       );
 }
 
-const rejectLine = (reason: string): ParsedLine => ({ kind: 'refused', reason });
 const unquote = (text: string): string => text.trim().replace(/^(["'])(.*)\1$/, '$2');
 
 export function readZone(value: string, line: number): Zone {
@@ -294,7 +271,7 @@ function readMacro(content: string): ParsedLine {
   const words = /^@every\s/i.test(content) ? 2 : 1;
   const [schedule, command] = splitLeadingWords(content, words);
   return command === ''
-    ? rejectLine(`there is no command after ${schedule}, so the task would have no name`)
+    ? refused(`there is no command after ${schedule}, so the task would have no name`)
     : taskLine(schedule, command);
 }
 
@@ -317,11 +294,11 @@ function readFields(content: string): ParsedLine {
   if (count === 6 && command !== '' && / \*(?:\/\d+)?$/.test(fields)) return resolveSixFields(schedule, command);
   const found = schedule.split(' ').length;
   if (found < SCHEDULE_FIELD_COUNT) {
-    return rejectLine(
+    return refused(
       `${found} ${found === 1 ? 'word' : 'words'}; a line needs five fields (or a macro such as @daily) and then a command`,
     );
   }
-  if (command === '') return rejectLine('there is no command after the fields, so the task would have no name');
+  if (command === '') return refused('there is no command after the fields, so the task would have no name');
   return taskLine(schedule, command, command, count === 7);
 }
 
@@ -338,15 +315,16 @@ function resolveSixFields(six: string, command: string): ParsedLine {
     parseSchedule(schedule, { timezone: 'UTC', dst: 'once', nowMs: 0, seed: '' }).ok;
   if (six.includes('?') || !isValid(five)) return taskLine(six, command);
   if (!isValid(six)) return taskLine(five, command);
-  return rejectLine(
+  return refused(
     `six fields are ambiguous: write "${five}" if the last one is the year, and "${six} *" if the first one is the seconds`,
   );
 }
 
 function taskLine(schedule: string, command: string, written = command, hasYear = false): ParsedLine {
   const problem = findJoinedFields(schedule, written);
-  if (problem !== null) return rejectLine(problem);
-  return { kind: 'task', schedule: normalizeScheduleText(schedule).trim(), command, written, hasYear };
+  return problem === null
+    ? ok({ schedule: normalizeScheduleText(schedule).trim(), command, hasYear })
+    : refused(problem);
 }
 
 /** In `0 9 * * 1-5; 0 11 * * 6 COMMAND`, the second expression would become part of the command. */

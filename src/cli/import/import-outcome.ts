@@ -74,23 +74,24 @@ interface ImportOutputOptions {
 export function printImportOutcome(outcome: ImportOutcome, options: ImportOutputOptions, terminal: Terminal): void {
   const { file, plan, removedTasks, lookupFailure, timezone } = outcome;
   const isDryRun = options.dryRun === true;
-  const printLines = (reasons: readonly LineDiagnostic[], format: (reason: string) => string): void => {
+  const printLines = (reasons: readonly LineDiagnostic[], prefix = ''): void => {
     for (const { line, reason } of reasons.slice(0, PRINTED_LINES_MAX))
-      terminal.err(`line ${line}: ${format(escapeControlCharacters(reason))}`);
+      terminal.err(`line ${line}: ${prefix}${escapeControlCharacters(reason)}`);
     if (reasons.length > PRINTED_LINES_MAX) terminal.err(`… and ${reasons.length - PRINTED_LINES_MAX} more lines`);
   };
   printDryRunTable(outcome, terminal);
   for (const message of formatDroppedSettings(file.settings)) terminal.err(message);
   for (const note of file.notes) terminal.err(escapeControlCharacters(note));
   const { changed, cancelled, existing } = classifyExistingTasks(plan, options);
-  printLines(changed, (reason) => reason);
-  printLines(cancelled, (reason) => reason);
-  printLines(describeSimilarTasks(outcome), (reason) => reason);
-  printLines(outcome.refused, (reason) => `rejected: ${reason}`);
+  printLines(changed);
+  printLines(cancelled);
+  printLines(describeSimilarTasks(outcome));
+  printLines(outcome.refused, 'rejected: ');
   for (const [reason, same] of Map.groupBy([...outcome.differences, ...outcome.warnings], (one) => one.reason))
     terminal.err(`line${same.length > 1 ? 's' : ''} ${formatRanges(same.map(({ line }) => line))}: ${reason}`);
-  printLines(outcome.unknown, (reason) => `outcome unknown: ${reason}`);
+  printLines(outcome.unknown, 'outcome unknown: ');
   const ended = removedTasks.filter(({ isPruned, sharedWith }) => isPruned && sharedWith === null);
+  const endedIds = ended.map(({ task }) => task.id);
   const paused = outcome.paused === 0 ? '' : `, ${outcome.paused} of them paused`;
   const counts = [`${outcome.created} ${isDryRun ? 'would be created' : 'created'}${paused}`];
   const existingCount = existing + outcome.existing;
@@ -102,12 +103,7 @@ export function printImportOutcome(outcome: ImportOutcome, options: ImportOutput
   if (outcome.notAttempted > 0) counts.push(`${outcome.notAttempted} not attempted`);
   terminal.out(counts.join(' · '));
   printRemovedTasks(outcome, options, terminal);
-  if (!isDryRun)
-    printRestoreHint(
-      terminal,
-      ended.map(({ task }) => task.id),
-      options.namespace,
-    );
+  if (!isDryRun) printRestoreHint(terminal, endedIds, options.namespace);
   if (outcome.stopped !== null) terminal.err(`xcron: stopped: ${outcome.stopped.message}`);
   if (isDryRun && lookupFailure !== null) terminal.err(`xcron: not compared with a node: ${lookupFailure.message}`);
   if (!isDryRun) {

@@ -65,12 +65,11 @@ function toImportEntry(manifest: KubernetesManifest, reports: SettingReport[]): 
     return { line, reason };
   }
   const body = {
-    ...{
-      name,
-      namespace: getStringField(metadata, 'namespace') || undefined,
-      image: getStringField(container, 'image') || undefined,
-    },
-    ...{ command: getJsonField(container, 'command'), args: getJsonField(container, 'args') },
+    name,
+    namespace: getStringField(metadata, 'namespace') || undefined,
+    image: getStringField(container, 'image') || undefined,
+    command: getJsonField(container, 'command'),
+    args: getJsonField(container, 'args'),
   };
   // Quoted template syntax is an ordinary argument. Unquoted, it is not the text that its author wrote.
   if ([body.command, body.args].flat().some((word) => typeof word !== 'string' && isTemplate(word)))

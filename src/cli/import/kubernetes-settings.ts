@@ -8,6 +8,7 @@ import {
   type SettingLookup,
   type SettingRule,
   type SettingTable,
+  setField,
   TIMEOUT_MAX,
 } from './setting-table.ts';
 
@@ -27,10 +28,10 @@ const BACKOFF_LIMIT_DEFAULT = 6;
 /** Up to this starting deadline, never catching up is closer to Kubernetes than always catching up. */
 const SHORT_STARTING_DEADLINE_SEC = 300;
 
-const CONCURRENCY_POLICIES = new Map<unknown, Partial<Conversion>>([
-  ['Allow', { effect: '`overlap: allow`', fields: { overlap: 'allow' } }],
-  ['Forbid', { effect: '`overlap: skip`', fields: { overlap: 'skip' } }],
-  ['Replace', { effect: '`overlap: replace`', fields: { overlap: 'replace' } }],
+const CONCURRENCY_POLICIES = new Map<unknown, Conversion>([
+  ['Allow', setField('overlap', 'allow')],
+  ['Forbid', setField('overlap', 'skip')],
+  ['Replace', setField('overlap', 'replace')],
 ]);
 
 const NO_CONTAINERS = drop('xcron does not start containers');
@@ -151,13 +152,7 @@ export const KUBERNETES_SETTINGS: SettingTable = {
   defaults: [
     NO_TIME_LIMIT,
     { name: `${BACKOFF_LIMIT_DEFAULT} retries`, unless: 'delivery', ...convertBackoffLimit(BACKOFF_LIMIT_DEFAULT) },
-    {
-      ...{ name: 'No starting deadline', unless: 'misfire', handling: 'mapped' },
-      ...{ effect: '`misfire: latest`', fields: { misfire: 'latest' } },
-    },
-    {
-      ...{ name: 'Runs may overlap', unless: 'overlap', handling: 'mapped' },
-      ...{ effect: '`overlap: allow`', fields: { overlap: 'allow' } },
-    },
+    { name: 'No starting deadline', unless: 'misfire', ...setField('misfire', 'latest') },
+    { name: 'Runs may overlap', unless: 'overlap', ...setField('overlap', 'allow') },
   ],
 };

@@ -95,6 +95,10 @@ const mergeFields = (reports: readonly SettingReport[]): TaskFields =>
 
 export const drop = (effect: string): Conversion => ({ handling: 'dropped', effect });
 
+export function setField(name: string, value: string): Conversion {
+  return { handling: 'mapped', effect: `\`${name}: ${value}\``, fields: { [name]: value } };
+}
+
 export const TIMEOUT_MAX = serializeDuration(ATTEMPT_TIMEOUT_MAX_MS);
 export const JITTER_MAX = serializeDuration(JITTER_MAX_MS);
 const LONGEST_TIMEOUT = `\`timeout: ${TIMEOUT_MAX}\`, the maximum. A longer job needs \`completion: report\``;
@@ -112,15 +116,15 @@ export const AT_MOST_ONCE: Conversion = {
 };
 
 export const NO_CATCH_UP: DefaultRule = {
-  ...{ name: 'No catch-up after downtime', unless: 'misfire', handling: 'mapped' },
-  ...{ effect: '`misfire: skip`', fields: { misfire: 'skip' } },
+  name: 'No catch-up after downtime',
+  unless: 'misfire',
+  ...setField('misfire', 'skip'),
 };
 
 export function convertTimeLimit(ms: number): Conversion {
   if (ms > ATTEMPT_TIMEOUT_MAX_MS)
     return { handling: 'approximated', effect: `cut to ${LONGEST_TIMEOUT}`, fields: { timeout: TIMEOUT_MAX } };
-  const timeout = serializeDuration(ms);
-  return { handling: 'mapped', effect: `\`timeout: ${timeout}\``, fields: { timeout } };
+  return setField('timeout', serializeDuration(ms));
 }
 
 export function convertRandomDelay(ms: number): Conversion {

@@ -11,6 +11,7 @@ import {
   type SettingLookup,
   type SettingRule,
   type SettingTable,
+  setField,
   TIMEOUT_MAX,
 } from './setting-table.ts';
 import { parseTimeSpanMs } from './systemd-time-span.ts';
@@ -75,12 +76,11 @@ export const SYSTEMD_SETTINGS: SettingTable = {
       ...{ scope: TIMER, names: ['Persistent'], handling: 'mapped' },
       effect: 'true becomes `misfire: latest`. As in systemd, it affects only OnCalendar=',
       convert: (value, lookUp) => {
-        if (/^(?:0|no|n|false|f|off)$/i.test(String(value)))
-          return { effect: '`misfire: skip`', fields: { misfire: 'skip' } };
+        if (/^(?:0|no|n|false|f|off)$/i.test(String(value))) return setField('misfire', 'skip');
         if (!/^(?:1|yes|y|true|t|on)$/i.test(String(value))) return drop('it is not a boolean');
         return lookUp(TIMER, 'OnCalendar') === undefined
           ? drop('it affects only OnCalendar=')
-          : { effect: '`misfire: latest`', fields: { misfire: 'latest' } };
+          : setField('misfire', 'latest');
       },
     },
     {
@@ -135,9 +135,6 @@ export const SYSTEMD_SETTINGS: SettingTable = {
     NO_TIME_LIMIT,
     { name: 'No retry', unless: 'delivery', ...AT_MOST_ONCE },
     NO_CATCH_UP,
-    {
-      ...{ name: 'An active unit is not started again', unless: 'overlap', handling: 'mapped' },
-      ...{ effect: '`overlap: skip`', fields: { overlap: 'skip' } },
-    },
+    { name: 'An active unit is not started again', unless: 'overlap', ...setField('overlap', 'skip') },
   ],
 };

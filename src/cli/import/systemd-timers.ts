@@ -1,3 +1,4 @@
+import { ok, refused } from '../../lib/base/result.ts';
 import { serializeDuration } from '../../lib/text/duration.ts';
 import { shellQuote } from '../../lib/text/shell-quote.ts';
 import type { ImportEntry, ImportFile, RejectedEntry } from './import-entry.ts';
@@ -21,13 +22,13 @@ export function parseSystemdTimers(
 ): ImportFile {
   const units = parseSystemdUnits(lines, path);
   const entries: ImportEntry[] = [];
-  const refused: RejectedEntry[] = [];
+  const rejected: RejectedEntry[] = [];
   const settings: SettingReport[] = [];
   const missingServices = new Set<string>();
   for (const timer of units.filter(({ kind }) => kind === 'timer')) {
     const command = startCommandOf(timer);
     if (command === null) {
-      refused.push({ line: timer.line, reason: describeMissingUnit(timer) });
+      rejected.push({ line: timer.line, reason: describeMissingUnit(timer) });
       continue;
     }
     const serviceSettings = findServiceSettings(command.unit, timer, units, otherUnits);
@@ -43,7 +44,7 @@ export function parseSystemdTimers(
       const { line, name, value } = trigger;
       const read = name === 'OnCalendar' ? convertCalendarEvent(value) : convertInterval(name, value);
       if (!read.ok) {
-        refused.push({ line, reason: `${name}=${value}: ${read.error}`, command: command.text });
+        rejected.push({ line, reason: `${name}=${value}: ${read.error}`, command: command.text });
         continue;
       }
       const { schedule, timezone } = read.value;
@@ -56,7 +57,7 @@ export function parseSystemdTimers(
       });
     }
     if (triggers.length === 0)
-      refused.push({
+      rejected.push({
         line: timer.line,
         reason: 'this timer has no OnCalendar=, so it has no schedule',
         command: command.text,
@@ -66,7 +67,7 @@ export function parseSystemdTimers(
     kind: 'timer',
     system: 'systemd',
     entries,
-    refused,
+    refused: rejected,
     settings,
     notes: [],
     missingServices: [...missingServices],
@@ -129,17 +130,15 @@ function startCommandOf({ file, settings }: SystemdUnit): { readonly unit: strin
   return UNIT_NAME.test(unit) ? { unit, text: `systemctl start ${shellQuote(unit)}` } : null;
 }
 
-type Interval = ReturnType<typeof convertCalendarEvent>;
-
-function convertInterval(name: string, value: string): Interval {
+function convertInterval(name: string, value: string): ReturnType<typeof convertCalendarEvent> {
   const ms = parseTimeSpanMs(value);
-  const reject = (error: string): Interval => ({ ok: false, error });
   if (name === 'OnUnitInactiveSec')
-    return reject(
+    return refused(
       'this is relative to the end of the previous run: use OnUnitActiveSec, which is relative to its start',
     );
-  if (name !== 'OnUnitActiveSec') return reject('this is not a schedule: it is relative to the startup of one machine');
+  if (name !== 'OnUnitActiveSec')
+    return refused('this is not a schedule: it is relative to the startup of one machine');
   return ms === null
-    ? reject('this is not a time span: see systemd.time(7)')
-    : { ok: true, value: { schedule: `@every ${serializeDuration(ms)}`, timezone: null } };
+    ? refused('this is not a time span: see systemd.time(7)')
+    : ok({ schedule: `@every ${serializeDuration(ms)}`, timezone: null });
 }

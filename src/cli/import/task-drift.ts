@@ -125,15 +125,11 @@ export function describeTaskDrift(
     desired === '' ? current : `${current} instead of ${desired}`,
   );
   const update = `xcron task update ${id}${namespaceFlag} ${fields.map(({ option }) => option).join(' ')}`;
+  const changed = `the task exists, with ${descriptions.join(', ')}. To change that: ${update}`;
+  const messages = fields.length === 0 ? [] : [changed];
   const pause = changes.find(({ option }) => option === null);
-  return [
-    ...(fields.length === 0 ? [] : [`the task exists, with ${descriptions.join(', ')}. To change that: ${update}`]),
-    ...(pause === undefined
-      ? []
-      : [
-          pause.current === 'paused'
-            ? `the task exists and is paused, but the CronJob is not suspended. To change that: xcron task resume ${id}${namespaceFlag}`
-            : `the task exists and is not paused, but the CronJob is suspended. To change that: xcron task pause ${id}${namespaceFlag}`,
-        ]),
-  ];
+  if (pause === undefined) return messages;
+  const [source, action] = pause.current === 'paused' ? ['not suspended', 'resume'] : ['suspended', 'pause'];
+  const remedy = `To change that: xcron task ${action} ${id}${namespaceFlag}`;
+  return [...messages, `the task exists and is ${pause.current}, but the CronJob is ${source}. ${remedy}`];
 }
