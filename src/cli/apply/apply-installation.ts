@@ -7,14 +7,8 @@ import { printDroppedRuns } from '../client/write-effects.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ApplyOutcome, printApplyErrors, printApplyOutcome, toOutcomeJson } from './outcome.ts';
 import { planSettings, type SettingChange } from './settings-plan.ts';
-import type { FileSection, TaskFileEntry } from './task-files.ts';
+import type { LoadedTaskFiles } from './task-files.ts';
 import { executeTaskPlan, type PlanOptions, planTasks, type TaskPlan } from './task-plan.ts';
-
-interface Installation {
-  readonly sections: readonly FileSection[];
-  readonly tasks: readonly TaskFileEntry[];
-  readonly sets: ReadonlySet<string>;
-}
 
 /**
  * Applies files that have settings or several namespaces. Everything is validated before the first write, and the
@@ -22,7 +16,7 @@ interface Installation {
  */
 export async function applyInstallation(
   root: ApiClient,
-  { sections, tasks, sets }: Installation,
+  { sections, tasks, sets }: Pick<LoadedTaskFiles, 'sections' | 'tasks' | 'sets'>,
   options: PlanOptions,
   terminal: Terminal,
 ): Promise<ExitCode> {

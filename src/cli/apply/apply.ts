@@ -10,7 +10,7 @@ import {
   type ServerOptions,
 } from '../client/server-options.ts';
 import { printApplyErrors, printApplyOutcome } from './outcome.ts';
-import { type FileSection, parseTaskFile, type TaskFileEntry } from './task-files.ts';
+import { type FileSection, type LoadedTaskFiles, parseTaskFile, type TaskFileEntry } from './task-files.ts';
 import { orderTasks } from './task-links.ts';
 import { executeTaskPlan, type PlanOptions, planTasks } from './task-plan.ts';
 
@@ -63,14 +63,6 @@ export async function applyTaskFiles(
   if (!outcome.ok) return outcome.error;
   printApplyOutcome(outcome.value, options, terminal);
   return EXIT_CODES.done;
-}
-
-interface LoadedTaskFiles {
-  readonly tasks: readonly TaskFileEntry[];
-  readonly sections: readonly FileSection[];
-  readonly namespace: string | null;
-  readonly sets: ReadonlySet<string>;
-  readonly problems: readonly string[];
 }
 
 async function readFiles(files: readonly string[], { set, namespace = null }: ApplyOptions): Promise<LoadedTaskFiles> {

@@ -6,7 +6,6 @@ import { type Document, visit } from 'yaml';
  */
 
 /** Matches a Markdown code fence. */
-
 const FENCE = '(?:`{3,}|~{3,})';
 /** Matches an opening code fence, which may be preceded by comments and a document marker. */
 const FENCE_AT_START = new RegExp(`^(?:\\s*(?:#.*|---)(?=[\\r\\n])){0,50}\\s*${FENCE}.*`);

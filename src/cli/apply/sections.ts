@@ -85,24 +85,16 @@ export const OPERATION_SECTIONS: Readonly<Record<OperationSectionName, Operation
     route: 'setRetentionCluster',
     idField: null,
     valueFields: ['runs', 'age', 'dead_letters', 'finished_tasks', 'finished_jobs', 'finished_http_tasks', 'size'],
-    normalize({
-      runs,
-      age,
-      dead_letters: deadLetters,
-      finished_tasks: finishedTasks,
-      finished_jobs: finishedJobs,
-      finished_http_tasks: finishedHttpTasks,
-      size,
-    }) {
+    normalize(entry) {
       const toMs = (text: unknown) => (text == null ? null : (parseDuration(String(text)) ?? 0));
       const changes = {
-        runs: runs == null ? null : Number(runs),
-        ageMs: toMs(age),
-        deadLettersMs: toMs(deadLetters),
-        finishedTasksMs: toMs(finishedTasks),
-        finishedJobsMs: toMs(finishedJobs),
-        finishedHttpTasksMs: toMs(finishedHttpTasks),
-        size: typeof size === 'string' ? parseSizeLimit(size) : null,
+        runs: entry.runs == null ? null : Number(entry.runs),
+        ageMs: toMs(entry.age),
+        deadLettersMs: toMs(entry.dead_letters),
+        finishedTasksMs: toMs(entry.finished_tasks),
+        finishedJobsMs: toMs(entry.finished_jobs),
+        finishedHttpTasksMs: toMs(entry.finished_http_tasks),
+        size: typeof entry.size === 'string' ? parseSizeLimit(entry.size) : null,
       };
       const problem = validateRetention(changes);
       if (problem !== null) return refused(problem);

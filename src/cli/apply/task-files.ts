@@ -52,6 +52,14 @@ interface TaskFile {
   readonly tasks: readonly TaskFileEntry[];
 }
 
+export interface LoadedTaskFiles {
+  readonly tasks: readonly TaskFileEntry[];
+  readonly sections: readonly FileSection[];
+  readonly namespace: string | null;
+  readonly sets: ReadonlySet<string>;
+  readonly problems: readonly string[];
+}
+
 const TOP_FIELDS = ['namespace', 'set', 'defaults', 'tasks', ...SETTING_SECTIONS];
 
 /**
@@ -193,11 +201,8 @@ function serializeTask(fields: JsonObject, bodyText: string | null): string {
   if (!isRecord(callback)) return appendJsonMember(task, 'callback', stringifyWithBigInt(callback ?? null));
   const { body, body_json: _, ...request } = callback;
   const written = bodyText ?? (body === undefined ? null : stringifyWithBigInt(body));
-  return appendJsonMember(
-    task,
-    'callback',
-    written === null ? stringifyWithBigInt(request) : appendJsonMember(stringifyWithBigInt(request), 'body', written),
-  );
+  const head = stringifyWithBigInt(request);
+  return appendJsonMember(task, 'callback', written === null ? head : appendJsonMember(head, 'body', written));
 }
 
 const appendJsonMember = (object: string, name: string, value: string): string =>

@@ -42,7 +42,8 @@ export async function openCommandStreams(
   [output, errors]: readonly [output: OutputSink, errors?: OutputSink],
   waitForLog: () => Promise<void>,
 ): Promise<CommandStreams> {
-  const open = async (directory: string): Promise<CommandStreams> => {
+  const openIn = async (parent: string): Promise<CommandStreams> => {
+    const directory = mkdtempSync(join(parent, 'xcron-cron-'));
     const outputPipe = join(directory, 'output');
     const errorPipe = join(directory, 'errors');
     const file = join(directory, 'input');
@@ -67,7 +68,6 @@ export async function openCommandStreams(
       rmdirSync(directory);
     }
   };
-  const openIn = async (parent: string): Promise<CommandStreams> => open(mkdtempSync(join(parent, 'xcron-cron-')));
   // The temporary directory may be read-only, or on the disk that a log has filled.
   return openIn(tmpdir()).catch((error: unknown) => openIn('/dev/shm').catch(() => Promise.reject(error)));
 }

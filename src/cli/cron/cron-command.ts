@@ -1,8 +1,8 @@
 import { type Command, Option } from 'commander';
-import type { ActionRunner } from '../action.ts';
+import { type ActionRunner, createAction } from '../action.ts';
 import { addTaskServerOptions } from '../client/server-options.ts';
 import { addSettingOptions } from '../serve/node-commands.ts';
-import { CRONTAB_DIALECTS, type CronOptions } from './cron-options.ts';
+import { CRONTAB_DIALECTS } from './cron-options.ts';
 
 export function addCronCommand(program: Command, run: ActionRunner): void {
   const command = program
@@ -24,7 +24,5 @@ export function addCronCommand(program: Command, run: ActionRunner): void {
   addTaskServerOptions(command, 'default: an embedded node');
   addSettingOptions(command, { isHidden: true })
     .addHelpText('after', '\nWithout a server, the command embeds a node, which takes the settings of "xcron serve".')
-    .action((files: string[], options: CronOptions) =>
-      run(async (context) => (await import('./cron.ts')).runCron(files, options, context)),
-    );
+    .action(createAction(run, async () => (await import('./cron.ts')).runCron));
 }

@@ -19,7 +19,7 @@ import {
 import { listRunners, PRODUCT } from './list-runners.ts';
 import type { Crontab } from './load-crontab.ts';
 import { addRunVariables } from './run-variables.ts';
-import { ShutdownProbe } from './shutdown-probe.ts';
+import { createShutdownProbe } from './shutdown-probe.ts';
 
 interface CronRunnerOptions {
   readonly api: ApiClient;
@@ -63,7 +63,7 @@ export class CronRunner {
   readonly #stopping = new AbortController();
   /** Aborts when a stopping runner takes no more runs. */
   readonly #closing = new AbortController();
-  readonly #shutdown = new ShutdownProbe();
+  readonly #isShuttingDown = createShutdownProbe();
   #current: Generation | null = null;
   /** Generations sync in turn, so that a late write of one cannot follow those of the next. */
   #syncing: Promise<unknown> = Promise.resolve();
@@ -188,7 +188,7 @@ export class CronRunner {
     const worker = startWorker(options, async (run) => {
       const line = lines.get(run.path.slice(1));
       if (line === undefined) return { status: 422, text: 'the crontab has no line with this name' };
-      if (await this.#shutdown.isShuttingDown()) this.#stopForShutdown();
+      if (await this.#isShuttingDown()) this.#stopForShutdown();
       // Unlike a snooze, a release keeps the run's start deadline, so the run is not late without an alert.
       if (retired.aborted || run.signal.aborted) return { status: 503, released: true };
       return executeRun(addRunVariables(line, run, crontab.timezone), run, executor, client);

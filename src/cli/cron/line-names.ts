@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 /** What identifies an unnamed line. Changing how it is hashed would replace the tasks of all such lines. */
 export interface LineIdentity {
@@ -36,7 +36,6 @@ export function nameLines(lines: readonly LineIdentity[]): readonly string[] {
     const key = linesByCommand.get(commandKey)?.length === 1 ? commandKey : commandKey + JSON.stringify(line.timing);
     const position = counts.get(key) ?? 0;
     counts.set(key, position + 1);
-    const hash = createHash('sha256').update(`${key}${position}`).digest('hex');
-    return `${findProgram(line.command)}-${hash.slice(0, HASH_CHARS)}`;
+    return `${findProgram(line.command)}-${hash('sha256', key + position).slice(0, HASH_CHARS)}`;
   });
 }

@@ -3,26 +3,25 @@ import { execFile } from 'node:child_process';
 /** A systemd that does not respond delays a line by this long. */
 const PROBE_TIMEOUT_MS = 5_000;
 
-/** Asks systemd whether the machine shuts down (systemctl(1), "is-system-running"). */
-export class ShutdownProbe {
-  #hasSystemd = true;
+/**
+ * Returns a function that asks systemd whether the machine shuts down (systemctl(1), "is-system-running"). It resolves
+ * to false if there is no answer.
+ */
+export function createShutdownProbe(): () => Promise<boolean> {
+  let hasSystemd = true;
   /** Lines that are due together share one process. */
-  #pending: Promise<boolean> | null = null;
-
-  /** Resolves to false if there is no answer. */
-  async isShuttingDown(): Promise<boolean> {
-    if (!this.#hasSystemd) return false;
-    this.#pending ??= this.#ask().finally(() => {
-      this.#pending = null;
-    });
-    return this.#pending;
-  }
-
-  async #ask(): Promise<boolean> {
+  let pending: Promise<boolean> | null = null;
+  const ask = async (): Promise<boolean> => {
     const state = await readSystemState().catch(() => 'unknown');
-    if (state === 'offline') this.#hasSystemd = false;
+    if (state === 'offline') hasSystemd = false;
+    pending = null;
     return state === 'stopping';
-  }
+  };
+  return async () => {
+    if (!hasSystemd) return false;
+    pending ??= ask();
+    return pending;
+  };
 }
 
 /** Every state but `running` has an exit status other than 0. `execFile` throws for some errors, such as ENOMEM. */
