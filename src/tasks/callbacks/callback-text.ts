@@ -1,3 +1,4 @@
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import type { BodyOverride, Callback } from '../task.ts';
 
 /**
@@ -44,15 +45,7 @@ export function toStoredBody(text: string, written: string, headers: Headers): P
   return { body: written, isText: true };
 }
 
-function isJsonObjectOrArray(text: string): boolean {
-  if (!/^\s*[[{]/.test(text)) return false;
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
+const isJsonObjectOrArray = (text: string): boolean => /^\s*[[{]/.test(text) && tryParseJson(text) !== undefined;
 
 /** Removes the whitespace between JSON tokens. Strings and numbers are preserved exactly as written. */
 export const minifyJson = (text: string): string => text.replace(/("(?:[^"\\]|\\.)*")|[ \t\r\n]+/g, '$1');

@@ -92,17 +92,12 @@ export function* findCallbackReferences(callback: CallbackTexts, scope: Variable
 export const findBareName = (text: string): string | undefined => BARE_NAME.exec(text)?.[1];
 
 /** Returns the first reference to a local date or time of day. */
-export function findLocalReference(callback: CallbackTexts, scope: VariableScope): Reference | undefined {
-  for (const reference of findCallbackReferences(callback, scope))
-    if (LOCAL_NAMES.some((name) => name === reference.variable?.name)) return reference;
-  return undefined;
-}
+export const findLocalReference = (callback: CallbackTexts, scope: VariableScope): Reference | undefined =>
+  findCallbackReferences(callback, scope).find(({ variable }) => LOCAL_NAMES.some((name) => name === variable?.name));
 
 /** Returns the first reference to the previous time. */
-export function findPreviousReference(callback: CallbackTexts, scope: VariableScope): Reference | undefined {
-  for (const reference of findCallbackReferences(callback, scope)) if (reference.variable?.isPrevious) return reference;
-  return undefined;
-}
+export const findPreviousReference = (callback: CallbackTexts, scope: VariableScope): Reference | undefined =>
+  findCallbackReferences(callback, scope).find(({ variable }) => variable?.isPrevious);
 
 /** Returns the scheme and host of a URL, and the rest. Only the rest can have variables. */
 export function splitAtPath(url: string): { readonly origin: string; readonly path: string } {
