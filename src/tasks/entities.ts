@@ -3,7 +3,7 @@ import type { ClusterRecord, RecordedMember } from './cluster/cluster-history.ts
 import type { ClusterSettings, OperationRecord } from './cluster/operation.ts';
 import type { ProblemList } from './cluster/problems.ts';
 import type { Idempotency, JobReceipt } from './decide/command.ts';
-import type { Execution } from './execution.ts';
+import type { Execution, RunRef } from './execution.ts';
 import type { ShortenedHistory } from './retention/size-limit.ts';
 import type { Outage } from './retries/outage.ts';
 import type { Task, TaskId } from './task.ts';
@@ -80,9 +80,7 @@ export interface StateMeta extends ClusterSettings {
   readonly lostCalendars?: readonly string[];
 }
 
-export interface StoppedHandler {
-  readonly taskId: TaskId;
-  readonly run: number;
+export interface StoppedHandler extends RunRef {
   readonly attempt: number;
   readonly stoppedAtMs: number;
   readonly leaseMs: number;

@@ -159,17 +159,12 @@ export type AdminOperationOutcome =
   /** The operation may have succeeded, but the node could not confirm it. */
   | { readonly kind: 'unknown' };
 
+const NODE_LOCAL_TYPES = ['compact-log', 'back-up', 'set-log-level', 'set-trace'] as const;
+type NodeLocalOperation = Extract<ClusterOperation, { readonly type: (typeof NODE_LOCAL_TYPES)[number] }>;
+
 /** Whether the operation is executed by the node that it names, which need not be the leader. */
-export const isNodeLocalOperation = (
-  operation: ClusterOperation,
-): operation is Extract<
-  ClusterOperation,
-  { readonly type: 'compact-log' | 'back-up' | 'set-log-level' | 'set-trace' }
-> =>
-  operation.type === 'compact-log' ||
-  operation.type === 'back-up' ||
-  operation.type === 'set-log-level' ||
-  operation.type === 'set-trace';
+export const isNodeLocalOperation = (operation: ClusterOperation): operation is NodeLocalOperation =>
+  NODE_LOCAL_TYPES.some((type) => type === operation.type);
 
 /**
  * Removes a calendar's days, a health check's credentials and a token's hash and cursor key for the audit log. The

@@ -1,6 +1,6 @@
 import { destinationOf } from '../callbacks/destination.ts';
 import { type EntityStore, requireTask } from '../entities.ts';
-import { type Execution, hasOpenAttempt } from '../execution.ts';
+import { type Execution, hasOpenAttempt, type RunRef } from '../execution.ts';
 import { APPLIES_SINCE } from '../log/old-entries/rules.ts';
 import { countFailedRun } from '../notifications/failed-runs.ts';
 
@@ -8,8 +8,6 @@ import { countFailedRun } from '../notifications/failed-runs.ts';
  * Records the failures of a recurring task across its runs, for the alert in `stalled-runs.ts`. The next run can
  * supersede or replace a failing one, so no single run may ever fail permanently or stay open for an hour.
  */
-
-type RunRef = Pick<Execution, 'taskId' | 'run'>;
 
 /** The streak starts again after a change of the task, and after the clock has stepped back. */
 export function extendFailureStreak(state: EntityStore, { taskId, run }: RunRef, atMs: number, version: number): void {

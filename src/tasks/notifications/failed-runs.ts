@@ -1,5 +1,5 @@
 import { type EntityStore, requireRun, requireTask } from '../entities.ts';
-import type { Execution } from '../execution.ts';
+import type { Execution, RunRef } from '../execution.ts';
 import { isSameSchedule } from '../occurrences/same-schedule.ts';
 import type { FailedRuns, Task } from '../task.ts';
 
@@ -21,11 +21,7 @@ export const isCountedRun = ({ trigger = 'schedule', revivedAtMs }: RunOrigin): 
  * A run counts from its first failed attempt, because the next run may supersede it. Call this before the run ends,
  * because an ended run may be pruned.
  */
-export function countFailedRun(
-  state: EntityStore,
-  { taskId, run }: Pick<Execution, 'taskId' | 'run'>,
-  atMs: number,
-): void {
+export function countFailedRun(state: EntityStore, { taskId, run }: RunRef, atMs: number): void {
   const task = requireTask(state, taskId);
   if (!countsFailedRuns(task)) return;
   const execution = requireRun(state, taskId, run);

@@ -331,13 +331,8 @@ export function decideSuccessDeadline(task: Task, { missing, watch }: DeadlineCh
   const expected = { type: 'SuccessExpected', taskId, watch } as const;
   const isCurrent: Precondition =
     finishedAtMs === null ? { type: 'task-version', taskId, version } : { type: 'task-finished', taskId };
-  if (missing === null) return { requires: [isCurrent], events: [expected], by: 'schedule' };
-  const { run, attempts: attempt } = missing;
-  return {
-    requires: [isCurrent],
-    events: [expected, { type: 'SuccessMissed', taskId, run, attempt }],
-    by: 'schedule',
-  };
+  const missed = missing && ({ type: 'SuccessMissed', taskId, run: missing.run, attempt: missing.attempts } as const);
+  return { requires: [isCurrent], events: missed === null ? [expected] : [expected, missed], by: 'schedule' };
 }
 
 /** Clears the success deadline of a task that no longer exists. */

@@ -61,20 +61,6 @@ export function scanBackfillDueTimes(
   context: ScanContext,
   before: BackfillScan = EMPTY_BACKFILL_SCAN,
 ): BackfillScan {
-  const scan = scanRange(task, newest, request, context, before);
-  const { changedAtMs } = task.ledger ?? {};
-  if (request.again || changedAtMs === undefined) return scan;
-  const crosses = scan.spans.some(({ fromMs }) => fromMs <= changedAtMs);
-  return crosses ? { ...scan, crossesChangeAtMs: changedAtMs } : scan;
-}
-
-function scanRange(
-  task: TaskSummary,
-  newest: readonly Execution[],
-  request: BackfillRequest,
-  context: ScanContext,
-  before: BackfillScan,
-): BackfillScan {
   const { fromMs, toMs, again } = request;
   const { nowMs, planner, limit, history } = context;
   // Due times that are still pending are sent by the schedule, not by the backfill.
@@ -87,11 +73,16 @@ function scanRange(
   );
   const spans = [...before.spans];
   let { count, ranAlready, failed, unknown, lastMs } = before;
+  const stopAt = (nextFromMs: number | null): BackfillScan => {
+    const { changedAtMs } = task.ledger ?? {};
+    const crosses = !again && changedAtMs !== undefined && spans.some((span) => span.fromMs <= changedAtMs);
+    const scan = { spans, count, ranAlready, failed, unknown, nextFromMs, lastMs };
+    return crosses ? { ...scan, crossesChangeAtMs: changedAtMs } : scan;
+  };
   let atMs = planner.nextFireMs(task.definition.schedule, (before.nextFromMs ?? fromMs) - 1);
   for (; atMs !== null && atMs < endMs; atMs = planner.nextFireMs(task.definition.schedule, atMs)) {
     const dueAtMs = atMs;
-    if (count + ranAlready + unknown >= limit)
-      return { spans, count, ranAlready, failed, unknown, nextFromMs: dueAtMs, lastMs };
+    if (count + ranAlready + unknown >= limit) return stopAt(dueAtMs);
     const nominalMs = planner.nominalMs(task.definition.schedule, dueAtMs);
     const records = [...new Set([nominalMs, nominalByDue.get(dueAtMs) ?? nominalMs])].map(readStatus);
     const omitted = taken.some(overlaps(dueAtMs))
@@ -110,13 +101,12 @@ function scanRange(
     const extendsLastSpan =
       last?.throughMs === lastMs && last.repetition === repetition && !taken.some(overlaps(last.throughMs, dueAtMs));
     if (extendsLastSpan) spans[spans.length - 1] = { ...last, throughMs: dueAtMs };
-    else if (spans.length === BACKFILL_SPANS_MAX)
-      return { spans, count, ranAlready, failed, unknown, nextFromMs: dueAtMs, lastMs };
+    else if (spans.length === BACKFILL_SPANS_MAX) return stopAt(dueAtMs);
     else spans.push({ fromMs: dueAtMs, throughMs: dueAtMs, ...(repetition && { repetition }) });
     count += 1;
     lastMs = dueAtMs;
   }
-  return { spans, count, ranAlready, failed, unknown, nextFromMs: null, lastMs };
+  return stopAt(null);
 }
 
 const isSent = (status: TimeStatus, { again, failed = false }: BackfillRequest): boolean =>

@@ -17,6 +17,7 @@ import { getJobDeadlineMs } from '../runs/job.ts';
 import { isFutureRun, wasWithdrawnUnsent } from '../runs/preclaim.ts';
 import { type DueSpan, TASK_ID_EPOCH_MS, type Task } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
+import { mergeSpans } from './due-spans.ts';
 import { nextDueMs, type SchedulePlanner } from './due-times.ts';
 import { removeJitter } from './same-schedule.ts';
 
@@ -291,17 +292,4 @@ function listPrunedSpans(
   const fromMs = Math.max(...since);
   const earlier = lastSkip?.fromMs === undefined ? [] : listPrunedSpans(task, afterMs, lastSkip.fromMs - 1, setBack);
   return fromMs > throughMs ? earlier : [...earlier, { fromMs, throughMs }];
-}
-
-/** Merges spans that have no due time between them. */
-function mergeSpans(spans: readonly DueSpan[], nextFireMs: (afterMs: number) => number | null): readonly DueSpan[] {
-  const merged: DueSpan[] = [];
-  for (const span of spans.toSorted((a, b) => a.fromMs - b.fromMs)) {
-    const last = merged.at(-1);
-    if (last !== undefined && (nextFireMs(last.throughMs) ?? Number.POSITIVE_INFINITY) >= span.fromMs) {
-      merged.pop();
-      merged.push({ fromMs: last.fromMs, throughMs: Math.max(last.throughMs, span.throughMs) });
-    } else merged.push(span);
-  }
-  return merged;
 }

@@ -168,7 +168,7 @@ const canRunAt = ({ state }: TaskSummary, schedule: Schedule, atMs: number, plan
   state !== 'paused' && planner.offUntilMs(schedule, atMs) === null;
 
 /** Returns the due time of an occurrence, or null if the schedule does not contain it. */
-function findDueMs(schedule: Schedule, nominalMs: number, planner: SchedulePlanner): number | null {
+export function findDueMs(schedule: Schedule, nominalMs: number, planner: SchedulePlanner): number | null {
   const dueAtMs = planner.firstFireFromNominalMs(schedule, nominalMs);
   return dueAtMs !== null && planner.nominalMs(schedule, dueAtMs) === nominalMs ? dueAtMs : null;
 }

@@ -2,8 +2,7 @@ import { isChange } from '../evolve/task-history.ts';
 import type { Execution, UpstreamRun } from '../execution.ts';
 import { STALL_ALERT_AFTER_MS } from '../limits.ts';
 import type { LogDecision } from '../log/entry.ts';
-import { mayAlertOnStall } from '../notifications/stalled-runs.ts';
-import type { EndedRun } from '../runs/unsent-runs.ts';
+import { mayAlertOnStall, type Stall } from '../notifications/stalled-runs.ts';
 import type { Blocker, TaskDefinition } from '../task.ts';
 import type { TaskSummary } from '../task-summary.ts';
 import type { CheckedRun, FactsByKey } from './check-run.ts';
@@ -14,21 +13,13 @@ import { describeBlockCause, listBlockers } from './upstream.ts';
  * if its blocker reports the same incident, so that one broken step does not cause an alert for each later step.
  */
 
-export interface BlockedAlert {
-  /** When the alert is due, if nothing changes until then. */
-  readonly atMs: number;
-  readonly run: EndedRun;
-  /** The caller adds the notification. */
-  readonly decision: LogDecision;
-}
-
 /** `defaultUrl` is the node's failure URL, for tasks without `on_failure`. */
 export function findBlockedAlert(
   task: TaskSummary,
   checked: readonly CheckedRun[],
   factsByKey: FactsByKey,
   defaultUrl: string | null,
-): BlockedAlert | null {
+): Omit<Stall, 'sinceMs'> | null {
   const { taskId, version, blocked, updatedAtMs, lastSuccessMs = 0, awaitingRuns = [] } = task;
   if (blocked === undefined || !mayAlertOnStall(task)) return null;
   const urlOf = ({ definition: { onFailure } }: TaskSummary) => (onFailure === undefined ? defaultUrl : onFailure.url);

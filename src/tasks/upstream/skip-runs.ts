@@ -1,6 +1,5 @@
 import { continueBackfill } from '../decide/backfills.ts';
-import type { DueTimesSkipped, TaskEvent } from '../evolve/event.ts';
-import { describeSkippedRun, toSingleSpan } from '../evolve/evolve-occurrences.ts';
+import { listEndEvents, toSingleSpan } from '../evolve/evolve-occurrences.ts';
 import { type Execution, nominalMsOf } from '../execution.ts';
 import type { LogDecision } from '../log/entry.ts';
 import {
@@ -94,18 +93,4 @@ export function skipAllWaitingRuns(task: Task, open: readonly Execution[]): Effe
     requires: [{ type: 'runs-await', taskId, runs, isComplete: true }],
     events: open.filter(awaitsUpstream).flatMap((execution) => listEndEvents(task, execution, { reason: 'changed' })),
   };
-}
-
-function listEndEvents(
-  task: Task,
-  execution: Execution,
-  skip: Partial<Pick<DueTimesSkipped, 'reason' | 'throughMs' | 'nextAtMs' | 'occurrences'>>,
-): readonly TaskEvent[] {
-  const { taskId, run, trigger, scheduledAtMs: fromMs } = execution;
-  const withdrawn = { type: 'ExecutionsWithdrawn', taskId, runs: [run], takenThroughMs: null } as const;
-  if (trigger !== 'schedule') return [withdrawn];
-  return [
-    { type: 'DueTimesSkipped', taskId, fromMs, throughMs: fromMs, ...describeSkippedRun(task, execution), ...skip },
-    { ...withdrawn, isSkipped: true },
-  ];
 }
