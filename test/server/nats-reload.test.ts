@@ -27,7 +27,8 @@ test('a node follows its cluster secret file, and keeps the secret while the fil
   const content = Buffer.from('content');
   const listAcceptedAfter = (ms: number): string[] => {
     nowMs += ms;
-    return [first, second].filter((one) => signer.verify('a', content, createFrameSigner(one).sign('a', content)));
+    const signature = Buffer.from(signer.sign('a', content));
+    return [first, second].filter((one) => signature.equals(createFrameSigner(one).sign('a', content)));
   };
 
   writeFileSync(file, `${second}\n`);
