@@ -6,7 +6,6 @@ import { Heap } from '../lib/collections/heap.ts';
  */
 export interface EventQueue {
   readonly nowMs: number;
-  readonly size: number;
   /** The time of the next event, or Infinity if the queue is empty. */
   readonly nextMs: number;
   after(delayMs: number, run: () => void): void;
@@ -28,9 +27,6 @@ export function createEventQueue(): EventQueue {
   return {
     get nowMs() {
       return nowMs;
-    },
-    get size() {
-      return heap.size;
     },
     get nextMs() {
       return heap.first?.atMs ?? Number.POSITIVE_INFINITY;

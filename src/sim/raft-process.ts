@@ -24,8 +24,8 @@ export interface ProcessDeps {
   pingPeer(host: Host, peer: MemberId): void;
   /** Reports a disk failure, which stops the process. */
   failed(host: Host): void;
-  snapshot(snapshotId: string): StoredState | undefined;
-  storeSnapshot(snapshotId: string, state: StoredState): void;
+  /** The state of each snapshot that any node has created, by ID. */
+  readonly snapshots: Map<string, StoredState>;
   readonly observer: ProcessObserver;
 }
 
@@ -60,7 +60,7 @@ export class RaftProcess implements SimulatedProcess {
   readonly #host: Host;
   readonly #world: ProcessDeps;
   readonly #tracer: StepTracer | null;
-  #inputs: Input[] = [];
+  readonly #inputs: Input[] = [];
   #isTurnScheduled = false;
   #applied: StoredState;
   #applyThrough: LogIndex;
@@ -154,9 +154,7 @@ export class RaftProcess implements SimulatedProcess {
     this.#isTurnScheduled = true;
     this.#host.schedule(this.#world.random.next() * TURN_MS_MAX, () => {
       this.#isTurnScheduled = false;
-      const inputs = this.#inputs;
-      this.#inputs = [];
-      this.#turn(inputs);
+      this.#turn(this.#inputs.splice(0));
     });
   }
 
@@ -205,7 +203,7 @@ export class RaftProcess implements SimulatedProcess {
         for (const { proposalId, index } of effect.at) this.#accepted(proposalId, index, effect.term);
         return;
       case 'refused':
-        for (const id of effect.proposalIds) settlePending(this.#proposals, id, { kind: 'refused' });
+        for (const id of effect.proposalIds) takePending(this.#proposals, id)?.({ kind: 'refused' });
         return;
       case 'committed':
         this.#applyThrough = effect.index;
@@ -213,23 +211,22 @@ export class RaftProcess implements SimulatedProcess {
         return;
       case 'read-ready':
         for (const id of effect.readIds) {
-          const settle = this.#reads.get(id);
-          this.#reads.delete(id);
+          const settle = takePending(this.#reads, id);
           if (settle !== undefined) this.#readsReady.push({ index: effect.index, settle });
         }
         this.#serveReads();
         return;
       case 'read-refused':
-        for (const id of effect.readIds) settlePending(this.#reads, id, { kind: 'refused' });
+        for (const id of effect.readIds) takePending(this.#reads, id)?.({ kind: 'refused' });
         return;
       case 'look-for':
         this.#world.pingPeer(this.#host, effect.peer);
         return;
       case 'change-settled':
-        settlePending(this.#changes, effect.changeId, effect.outcome);
+        takePending(this.#changes, effect.changeId)?.(effect.outcome);
         return;
       case 'transfer-settled':
-        settlePending(this.#transfers, effect.transferId, effect.outcome);
+        takePending(this.#transfers, effect.transferId)?.(effect.outcome);
         return;
       case 'make-snapshot':
         this.#host.schedule(this.#world.random.next() * SNAPSHOT_MS_MAX, () => this.#makeSnapshot());
@@ -264,12 +261,8 @@ export class RaftProcess implements SimulatedProcess {
   }
 
   #accepted(proposalId: number, index: LogIndex, term: Term): void {
-    const settle = this.#proposals.get(proposalId);
-    this.#proposals.delete(proposalId);
-    if (settle === undefined) return;
-    const at = this.#inLog.get(index) ?? [];
-    at.push({ term, settle });
-    this.#inLog.set(index, at);
+    const settle = takePending(this.#proposals, proposalId);
+    if (settle !== undefined) this.#inLog.set(index, [...(this.#inLog.get(index) ?? []), { term, settle }]);
   }
 
   #scheduleApply(): void {
@@ -301,10 +294,7 @@ export class RaftProcess implements SimulatedProcess {
     const hash = mix(mix(this.#applied.hash, index), hashEntryText(entry.data));
     this.#applied = { index, term: entry.term, hash, configuration: this.#configurations.at(-1) ?? null };
     this.#world.observer.applied(this.#host, index, hash, entry.data);
-    const waiting = this.#inLog.get(index);
-    if (waiting === undefined) return;
-    this.#inLog.delete(index);
-    for (const { term, settle } of waiting) {
+    for (const { term, settle } of takePending(this.#inLog, index) ?? []) {
       settle(term === entry.term ? { kind: 'committed', index, data: entry.data } : { kind: 'refused' });
     }
   }
@@ -346,14 +336,14 @@ export class RaftProcess implements SimulatedProcess {
     }
     this.#snapshotCount += 1;
     const snapshotId = `${this.#host.member}-${this.#host.incarnation}-${index}-${this.#snapshotCount}`;
-    this.#world.storeSnapshot(snapshotId, disk.state);
+    this.#world.snapshots.set(snapshotId, disk.state);
     disk.snapshots = [...disk.snapshots.slice(1 - SNAPSHOTS_KEPT), { snapshotId, state: disk.state }];
     this.#enqueue({ type: 'snapshot-made', head: { snapshotId, index, term, bytes: snapshotBytes(snapshotId) } });
   }
 
   #install({ head }: Extract<Effect, { type: 'install-snapshot' }>): void {
     const { snapshotId } = head;
-    const made = this.#world.snapshot(snapshotId);
+    const made = this.#world.snapshots.get(snapshotId);
     if (made === undefined) throw new Error(`no node created snapshot ${snapshotId}`);
     const state = { ...made, hash: made.hash + (this.#receiving?.corruption ?? 0) };
     this.#receiving = null;
@@ -380,8 +370,8 @@ export class RaftProcess implements SimulatedProcess {
   }
 }
 
-function settlePending<T>(pending: Map<number, (outcome: T) => void>, id: number, outcome: T): void {
-  const settle = pending.get(id);
+function takePending<T>(pending: Map<number, T>, id: number): T | undefined {
+  const found = pending.get(id);
   pending.delete(id);
-  settle?.(outcome);
+  return found;
 }

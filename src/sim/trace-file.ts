@@ -31,7 +31,7 @@ export interface StepTracer {
  */
 export interface TraceFile {
   writeHeader(clusterId: string, nodes: readonly string[], made: string): void;
-  note(atMs: number, node: string | null, kind: string, says: Readonly<Record<string, unknown>> | undefined): void;
+  note(atMs: number, node: string | null, kind: string, says: NoteRecord['says']): void;
   /** Writes all further lines of a node. They get the simulator's global time, because the nodes' clocks differ. */
   attach(source: TraceLineSource, worldMs: () => number): void;
   end(): void;

@@ -1,3 +1,4 @@
+import type { NoteRecord } from '../trace/format.ts';
 import { hashText, mix } from './hash.ts';
 import type { TraceFile } from './trace-file.ts';
 
@@ -30,13 +31,7 @@ export function createSimulationTrace(file: TraceFile | null): SimulationTrace {
     },
     note(atMs, node, kind, a, b, more) {
       hash = mix(mix(mix(mix(hash, codeOf(kind) + node), a), b), Math.round(atMs * 1_000));
-      if (file === null) return;
-      file.note(
-        atMs,
-        node < 0 ? null : `n${node + 1}`,
-        kind,
-        more?.() as Readonly<Record<string, unknown>> | undefined,
-      );
+      file?.note(atMs, node < 0 ? null : `n${node + 1}`, kind, more?.() as NoteRecord['says']);
     },
   };
 }

@@ -87,11 +87,9 @@ export class World {
   onCandidate: ((candidate: AnyHost) => void) | null = null;
   onApplied: (index: LogIndex, data: string) => void = () => {};
   readonly counts = { elections: 0, messages: 0, snapshotsInstalled: 0, piecesGarbled: 0 };
-  readonly #seed: number;
   readonly #checker: InvariantChecker | null;
   readonly #diskRandom: Random;
   readonly #corruptionRandom: Random;
-  readonly #snapshots = new Map<string, StoredState>();
   readonly #cutOff = new Set<Host>();
   /**
    * The latest incarnation of each sender that each receiver has seen. The transport drops messages from older
@@ -101,7 +99,6 @@ export class World {
   readonly #processDeps: ProcessDeps;
 
   constructor({ seed, file, checker, shape }: WorldOptions) {
-    this.#seed = seed;
     this.#checker = checker;
     this.trace = createSimulationTrace(file);
     this.#diskRandom = createRandom(seed, 'disk');
@@ -112,7 +109,7 @@ export class World {
       this.#deliver(to, incarnation, message),
     );
     this.hosts = Array.from({ length: nodes }, (_, number) => this.#createHost(number));
-    this.#processDeps = this.#createProcessDeps(file);
+    this.#processDeps = this.#createProcessDeps(seed, file);
     const first: Configuration = {
       members: this.hosts.slice(0, voters).map(({ nodeId, instance }) => ({ nodeId, instance, kind: 'voter' })),
     };
@@ -144,9 +141,9 @@ export class World {
     host.disk.bootstrap(entry);
   }
 
-  #createProcessDeps(file: TraceFile | null): ProcessDeps {
+  #createProcessDeps(seed: number, file: TraceFile | null): ProcessDeps {
     const { tickMs, compactAfterEntries } = this.shape;
-    const pingRandom = createRandom(this.#seed, 'looking');
+    const pingRandom = createRandom(seed, 'looking');
     return {
       timings: {
         heartbeatMs: HEARTBEAT_MS,
@@ -155,7 +152,7 @@ export class World {
       },
       tickMs,
       compactAfterEntries,
-      random: createRandom(this.#seed, 'process'),
+      random: createRandom(seed, 'process'),
       createTracer: ({ nodeId }) => (file === null ? null : createStepTracer(file, nodeId, () => this.queue.nowMs)),
       send: (host, message) => this.#send(host, message),
       pingPeer: (host, peer) => {
@@ -165,8 +162,7 @@ export class World {
         this.stop(host);
         this.queue.after(RESTART_MS, () => this.start(host));
       },
-      snapshot: (id) => this.#snapshots.get(id),
-      storeSnapshot: (id, state) => this.#snapshots.set(id, state),
+      snapshots: new Map(),
       observer: {
         afterStep: (host, core) => this.#checker?.checkRole(host.member, core),
         afterTurn: (host, core) => this.#checker?.checkProgress(host.member, core),
