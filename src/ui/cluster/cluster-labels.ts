@@ -13,8 +13,8 @@ interface EventLabel {
 
 const text = (value: unknown): string => (typeof value === 'string' || typeof value === 'number' ? String(value) : '');
 
-/** The events whose label does not depend on their fields. */
-const FIXED_LABELS: Readonly<Record<string, EventLabel>> = {
+/** The events that have only one wording. A name in braces stands for that field of the event. */
+const LABEL_TEMPLATES: Readonly<Record<string, EventLabel>> = {
   TaskCreated: { label: 'created', tone: 'accent' },
   TaskUpdated: { label: 'updated', tone: 'accent' },
   TaskResumed: { label: 'resumed', tone: 'accent' },
@@ -30,6 +30,30 @@ const FIXED_LABELS: Readonly<Record<string, EventLabel>> = {
   SchedulingPaused: { label: 'all scheduling was paused', tone: 'warn' },
   SchedulingResumed: { label: 'all scheduling was resumed', tone: 'accent' },
   MembersChanged: { label: 'the members changed', tone: 'accent' },
+  ExecutionRequested: { label: 'run {run} was started manually', tone: 'accent' },
+  ExecutionOpened: { label: 'run {run} is due and waits for its upstream tasks', tone: 'idle' },
+  ExecutionRevived: { label: 'run {run} is being retried', tone: 'accent' },
+  ExecutionClaimed: { label: 'run {run} is due and was claimed by {node_id}', tone: 'idle' },
+  AttemptClaimed: { label: 'attempt {attempt} of run {run} was claimed by {node_id}', tone: 'idle' },
+  ExecutionDoubted: { label: 'run {run}: it is unknown whether the callback arrived', tone: 'bad' },
+  AttemptLost: {
+    label: 'attempt {attempt} of run {run} was lost because its node exited or was unreachable',
+    tone: 'warn',
+  },
+  AttemptWithheld: { label: 'attempt {attempt} of run {run} was not sent, because the task changed', tone: 'idle' },
+  RunPutOff: { label: 'a missed run is postponed until {until}, after the excluded days', tone: 'idle' },
+  ClockJumped: { label: 'the clock jumped from {from} to {to}', tone: 'warn' },
+  NodeStarted: { label: '{node_id} started', tone: 'accent' },
+  LeaderElected: { label: '{node_id} became the leader', tone: 'accent' },
+  NodeDrained: { label: '{node_id} was drained', tone: 'warn' },
+  NodeUndrained: { label: '{node_id} was undrained', tone: 'accent' },
+  LimitSet: { label: 'the limit {name} was set', tone: 'accent' },
+  LimitRemoved: { label: 'the limit {name} was removed', tone: 'accent' },
+  CalendarSet: { label: 'the calendar {name} was set', tone: 'accent' },
+  CalendarRemoved: { label: 'the calendar {name} was removed', tone: 'accent' },
+  TokenCreated: { label: 'the token {name} was created', tone: 'accent' },
+  TokenRevoked: { label: 'the token {name} was revoked', tone: 'accent' },
+  TermStarted: { label: 'a leader was elected for term {term}', tone: 'accent' },
   gap: { label: 'some events are missing', tone: 'warn' },
 };
 
@@ -40,83 +64,41 @@ export function describeEvent(event: LiveEvent, response = text(event.status)): 
   const showsError = field('error') !== '' && (event.error !== 'job_failed' || response === '');
   const reason = showsError ? describeFailureReason(field('error')) : response;
   const suffix = reason === '' ? '' : `: ${reason}`;
+  const template = LABEL_TEMPLATES[event.kind];
+  if (template !== undefined)
+    return { ...template, label: template.label.replace(/\{(\w+)\}/g, (_, name: string) => field(name)) };
   switch (event.kind) {
     case 'TaskPaused':
       return { label: event.reason === 'gone' ? 'paused: its target returned 410' : 'paused', tone: 'warn' };
-    case 'ExecutionRequested':
-      return { label: `${run} was started manually`, tone: 'accent' };
-    case 'ExecutionOpened':
-      return { label: `${run} is due and waits for its upstream tasks`, tone: 'idle' };
     case 'UpstreamChecked':
       return event.released === true
         ? { label: `${run} was released, because its upstream tasks have succeeded`, tone: 'accent' }
         : { label: `the upstream tasks of ${run} were checked`, tone: 'idle' };
-    case 'ExecutionRevived':
-      return { label: `${run} is being retried`, tone: 'accent' };
-    case 'ExecutionClaimed':
-      return { label: `${run} is due and was claimed by ${field('node_id')}`, tone: 'idle' };
-    case 'AttemptClaimed':
-      return { label: `attempt ${field('attempt')} of ${run} was claimed by ${field('node_id')}`, tone: 'idle' };
     case 'ExecutionSucceeded':
       return { label: `${run} succeeded${suffix}`, tone: 'good' };
     case 'AttemptFailed':
       return { label: `attempt ${field('attempt')} of ${run} failed${suffix}`, tone: 'warn' };
     case 'ExecutionFailed':
       return { label: `${run} failed permanently${suffix}`, tone: 'bad' };
-    case 'ExecutionDoubted':
-      return { label: `${run}: it is unknown whether the callback arrived`, tone: 'bad' };
     case 'JobAwaited':
       return {
         label: `${run} is running at its target${field('progress') && `: ${field('progress')} %`}`,
         tone: 'accent',
       };
-    case 'AttemptLost':
-      return {
-        label: `attempt ${field('attempt')} of ${run} was lost because its node exited or was unreachable`,
-        tone: 'warn',
-      };
-    case 'AttemptWithheld':
-      return { label: `attempt ${field('attempt')} of ${run} was not sent, because the task changed`, tone: 'idle' };
-    case 'RunPutOff':
-      return { label: `a missed run is postponed until ${field('until')}, after the excluded days`, tone: 'idle' };
-    case 'ClockJumped':
-      return { label: `the clock jumped from ${field('from')} to ${field('to')}`, tone: 'warn' };
-    case 'NodeStarted':
-      return { label: `${field('node_id')} started`, tone: 'accent' };
-    case 'LeaderElected':
-      return { label: `${field('node_id')} became the leader`, tone: 'accent' };
     case 'MembersRecorded':
       return { label: describeMemberChanges(event), tone: 'accent' };
-    case 'NodeDrained':
-      return { label: `${field('node_id')} was drained`, tone: 'warn' };
-    case 'NodeUndrained':
-      return { label: `${field('node_id')} was undrained`, tone: 'accent' };
-    case 'LimitSet':
-      return { label: `the limit ${field('name')} was set`, tone: 'accent' };
-    case 'LimitRemoved':
-      return { label: `the limit ${field('name')} was removed`, tone: 'accent' };
-    case 'CalendarSet':
-      return { label: `the calendar ${field('name')} was set`, tone: 'accent' };
-    case 'CalendarRemoved':
-      return { label: `the calendar ${field('name')} was removed`, tone: 'accent' };
     case 'TargetSet': {
       if ('health_check' in event) return { label: `a health check of ${field('target')} was changed`, tone: 'accent' };
       return { label: `the concurrency limit of ${field('target')} was set`, tone: 'accent' };
     }
     case 'TargetsChanged':
       return describeTargetChanges(event);
-    case 'TokenCreated':
-      return { label: `the token ${field('name')} was created`, tone: 'accent' };
-    case 'TokenRevoked':
-      return { label: `the token ${field('name')} was revoked`, tone: 'accent' };
     case 'OperationRequested':
       return { label: `requested: ${field('operation').replaceAll('-', ' ')}`, tone: 'idle' };
     case 'OperationEnded':
       return describeOperationEnd(field('operation'), field('outcome'), field('reason'));
-    case 'TermStarted':
-      return { label: `a leader was elected for term ${field('term')}`, tone: 'accent' };
     default:
-      return FIXED_LABELS[event.kind] ?? { label: event.kind, tone: 'idle' };
+      return { label: event.kind, tone: 'idle' };
   }
 }
 

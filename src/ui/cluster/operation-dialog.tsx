@@ -73,7 +73,7 @@ export function OperationDialog({ client, operation, onClose, onDone }: Operatio
             disabled={state === 'busy' || (canForce && !isForced)}
             onClick={() => void submit()}
           >
-            {operation.confirmLabel}
+            {operation.confirmLabel ?? operation.title.replace(/\?$/, '')}
           </Button>
         )}
       </div>

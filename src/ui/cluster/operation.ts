@@ -9,8 +9,8 @@ export interface ClusterOperation {
   readonly title: string;
   /** The consequences of the operation, one sentence each. */
   readonly consequences: readonly string[];
-  /** The label of the confirm button. */
-  readonly confirmLabel: string;
+  /** The label of the confirm button. The default is the title without its question mark. */
+  readonly confirmLabel?: string;
   readonly danger?: true;
   /**
    * An override: if the node rejects the operation with `code`, the user can tick a checkbox with `label`, and the
@@ -28,7 +28,6 @@ export const transferLeadership = (nodeId: string): ClusterOperation => ({
     `The current leader brings ${nodeId} up to date and then transfers leadership.`,
     'Writes are delayed by a few tens of milliseconds, but none are lost. No callback is sent twice.',
   ],
-  confirmLabel: `Make ${nodeId} the leader`,
   successMessage: `${nodeId} is the leader.`,
 });
 
@@ -40,7 +39,6 @@ export const drainNode = (nodeId: string): ClusterOperation => ({
     `${nodeId} gets no new callbacks and cannot be the leader. If it is the leader now, another node takes over.`,
     'It finishes its in-flight callbacks. It stays a member and keeps its vote.',
   ],
-  confirmLabel: `Drain ${nodeId}`,
   force: {
     code: 'would_leave_no_sender',
     field: 'accept_no_sender',
@@ -54,7 +52,6 @@ export const undrainNode = (nodeId: string): ClusterOperation => ({
   input: { node_id: nodeId },
   title: `Undrain ${nodeId}?`,
   consequences: [`${nodeId} resumes sending callbacks and may become the leader.`],
-  confirmLabel: `Undrain ${nodeId}`,
   successMessage: `${nodeId} is undrained.`,
 });
 
@@ -63,7 +60,6 @@ export const promoteLearner = (nodeId: string): ClusterOperation => ({
   input: { node_id: nodeId },
   title: `Make ${nodeId} a voter?`,
   consequences: [`From then on, ${nodeId} counts toward the quorum. This only works once it is up to date.`],
-  confirmLabel: `Make ${nodeId} a voter`,
   successMessage: `${nodeId} is a voter.`,
 });
 
@@ -76,7 +72,6 @@ export const removeMember = ({ node_id: nodeId, kind }: MemberResponse): Cluster
     ...(kind === 'voter' ? ['It is a voter, so it no longer counts toward the quorum.'] : []),
     'To rejoin, it has to be added again.',
   ],
-  confirmLabel: `Remove ${nodeId}`,
   danger: true,
   force: {
     code: 'would_lose_majority',
@@ -96,7 +91,6 @@ export const addMember = (nodeId: string, instance: string, kind: NonVoterKind):
       : `${nodeId} gets a copy of the log, and becomes a voter automatically once it is up to date.`,
     'This is not necessary for an empty node that is started with --join.',
   ],
-  confirmLabel: `Add ${nodeId}`,
   successMessage: `${nodeId} is a member.`,
 });
 
@@ -108,7 +102,6 @@ export const pauseScheduling: ClusterOperation = {
     'No task in the whole cluster fires, and no run is retried, until you resume scheduling.',
     'You can still create and change tasks.',
   ],
-  confirmLabel: 'Pause all scheduling',
   danger: true,
   successMessage: 'All scheduling is paused: nothing is sent.',
 };
@@ -120,7 +113,6 @@ export const resumeScheduling: ClusterOperation = {
   consequences: [
     'Tasks fire again. If due times were missed, the misfire policy of each task decides which of them are sent. The others are listed in the Missed view of Runs.',
   ],
-  confirmLabel: 'Resume all scheduling',
   successMessage: 'Scheduling is resumed.',
 };
 
