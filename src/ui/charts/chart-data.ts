@@ -1,4 +1,5 @@
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from '../../lib/base/time-units.ts';
+import { formatCount } from '../components/numbers.ts';
 
 /** The data of a time series chart, and the arithmetic for its axes. */
 
@@ -53,12 +54,10 @@ export function computeValueTicks(max: number, unit: ChartUnit): readonly number
   return Array.from({ length: Math.ceil(top / step) + 1 }, (_, index) => index * step);
 }
 
-const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumFractionDigits: 1 });
-
 /** Formats a tick. A duration uses the largest unit in which it is a whole number. */
 export function formatValueTick(value: number, unit: ChartUnit): string {
   if (value === 0) return '0';
-  if (unit === 'count') return value < 10_000 ? value.toLocaleString('en') : compact.format(value);
+  if (unit === 'count') return formatCount(value);
   if (value % HOUR_MS === 0) return `${value / HOUR_MS} h`;
   if (value % MINUTE_MS === 0) return `${value / MINUTE_MS} min`;
   return value % SECOND_MS === 0 ? `${value / SECOND_MS} s` : `${value} ms`;

@@ -6,7 +6,7 @@ import { formatDateTime, formatDateTimeWithZone } from '../components/relative-t
 import { type Column, Table } from '../components/table.tsx';
 import { formatDisplayZoneName, useDisplayZone } from '../components/time-zone.ts';
 import { type ChartData, type ChartUnit, computeFullRange, snapRange, type TimeRange } from './chart-data.ts';
-import { buildPlotOptions, type ChartCursor, type PlotListeners, toPlotData } from './uplot-options.ts';
+import { buildPlotOptions, type ChartCursor, type PlotListeners, TOKEN_BY_TONE, toPlotData } from './uplot-options.ts';
 
 export interface TimeSeriesChartProps extends ChartData {
   /** The name of the chart for screen readers. The surrounding panel shows the visible title. */
@@ -44,7 +44,7 @@ export function TimeSeriesChart(props: TimeSeriesChartProps) {
         <ul class="time-chart-legend">
           {series.map(({ name, tone }) => (
             <li key={name}>
-              <span class={`time-chart-swatch time-chart-${tone}`} />
+              <span class="time-chart-swatch" style={{ background: `var(${TOKEN_BY_TONE[tone]})` }} />
               {name}
             </li>
           ))}
@@ -160,7 +160,7 @@ function Tooltip({ chart, cursor }: { readonly chart: TimeSeriesChartProps; read
       {known.length === 0 ? <div>No data</div> : null}
       {known.map(({ name, tone, values }) => (
         <div key={name} class="time-chart-tooltip-row">
-          <span class={`time-chart-swatch time-chart-${tone}`} />
+          <span class="time-chart-swatch" style={{ background: `var(${TOKEN_BY_TONE[tone]})` }} />
           {name}
           <strong>{formatValue(values[index], chart.unit)}</strong>
         </div>

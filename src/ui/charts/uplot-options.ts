@@ -25,7 +25,7 @@ export interface PlotListeners {
   onSelect(range: TimeRange): void;
 }
 
-const TOKEN_BY_TONE: Readonly<Record<ChartSeries['tone'], string>> = {
+export const TOKEN_BY_TONE: Readonly<Record<ChartSeries['tone'], string>> = {
   accent: '--accent',
   good: '--good',
   warn: '--warn',
