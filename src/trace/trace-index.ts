@@ -46,7 +46,7 @@ export class TraceIndex {
   header: TraceHeader;
   readonly #limits: TraceLimits;
   #lines: TraceRecord[] = [];
-  /** The index of the oldest retained line. */
+  /** The index of the oldest retained line, which is also the number of lines that were dropped. */
   #first = 0;
   readonly #nodes = new Map<string, NodeIndex>();
   readonly #written = new Map<number, UncommittedEntries>();
@@ -60,8 +60,6 @@ export class TraceIndex {
   readonly unseen: { readonly nodes: Set<string>; lines: number } = { nodes: new Set(), lines: 0 };
   /** The indexes of the note lines, such as starts, stops and faults. */
   notes: number[] = [];
-  /** The number of old lines that were dropped from memory. */
-  dropped = 0;
   lastMs = 0;
 
   constructor(header: TraceHeader, limits: TraceLimits) {
@@ -197,13 +195,8 @@ export class TraceIndex {
 
   /** Returns the index of the last line at or before a time. */
   lineIndexAt(atMs: number): number {
-    return (
-      this.#first +
-      Math.max(
-        0,
-        findLastAtMost(this.#lines, atMs, (line) => line.atMs),
-      )
-    );
+    const at = findLastAtMost(this.#lines, atMs, (line) => line.atMs);
+    return this.#first + Math.max(0, at);
   }
 
   /** Drops a quarter of the lines at once, to amortize the cost of copying the rest. */
@@ -211,10 +204,9 @@ export class TraceIndex {
     const count = this.#lines.length - Math.floor(this.#limits.linesMax * 0.75);
     this.#lines = this.#lines.slice(count);
     this.#first += count;
-    this.dropped += count;
     this.notes = this.notes.filter((lineIndex) => lineIndex >= this.#first);
     for (const node of this.#nodes.values()) {
-      node.steps = node.steps.slice(Math.max(0, findLastAtMost(node.steps, this.#first - 1, (step) => step) + 1));
+      node.steps = node.steps.slice(findLastAtMost(node.steps, this.#first - 1, (step) => step) + 1);
       const kept = findLastAtMost(node.spans, this.#first, ({ from }) => from);
       node.spans = node.spans.slice(Math.max(0, kept));
     }

@@ -78,9 +78,7 @@ export class TraceEntityStore implements EntityStore {
 
   /** Applies an event. Returns false if the trace does not contain the task or execution that it changes. */
   #evolve(event: TaskEvent, by: string, { atMs, v }: EntryContent): boolean {
-    if (event.type !== 'TaskCreated' && 'taskId' in event && requiresTask(event) && !this.tasks.has(event.taskId)) {
-      return false;
-    }
+    if ('taskId' in event && requiresTask(event) && !this.tasks.has(event.taskId)) return false;
     try {
       evolve(this, event, { by, atMs, version: v });
       return true;
@@ -135,7 +133,7 @@ export class TraceEntityStore implements EntityStore {
 }
 
 /** `CommandDone` only records a result, and its task may no longer exist. */
-const requiresTask = ({ type }: TaskEvent): boolean => type !== 'CommandDone';
+const requiresTask = ({ type }: TaskEvent): boolean => type !== 'TaskCreated' && type !== 'CommandDone';
 
 function readContent(data: string): Extract<ReturnType<typeof decodeEntry>, { ok: true }>['value'] | string {
   try {

@@ -85,7 +85,8 @@ test('a full trace index drops and counts old lines, and keeps line indexes stab
   const full = buildIndex();
   const small = buildIndex({ linesMax: 400, entriesMax: 20 });
   assert.ok(small.end - small.first <= 500 && small.end === full.end);
-  assert.equal(small.dropped, small.first);
+  assert.equal(small.line(small.first), full.line(small.first));
+  assert.equal(small.line(small.first - 1), undefined);
   assert.equal(small.line(small.end - 1), full.line(full.end - 1));
   for (const node of full.nodes) assert.equal(small.stepAt(node, small.end - 1), full.stepAt(node, full.end - 1));
   assert.ok(small.committed.length <= 20);

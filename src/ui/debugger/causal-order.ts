@@ -1,52 +1,32 @@
 import type { TraceRecord } from '../../trace/format.ts';
 import { listMessages } from './narration/message-arrows.ts';
 
-interface MessageCounts {
-  total: number;
-  sent: number;
-  got: number;
-}
-
 /**
  * Returns the line indexes in time order, adjusted so that no message is received before it was sent. Node
  * clocks differ by a few milliseconds (more under load), and an election takes only a few.
  */
 export function sortCausally(lines: readonly TraceRecord[]): readonly number[] {
-  const queues = new Map<string, number[]>();
-  const messages = new Map<string, MessageCounts>();
-  for (const [lineIndex, line] of lines.entries()) {
-    const queue = queues.get(line.node ?? '') ?? [];
-    queues.set(line.node ?? '', queue);
-    queue.push(lineIndex);
-    for (const { key } of listMessages(line).sent) {
-      const counts = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
-      counts.total += 1;
-      messages.set(key, counts);
-    }
-  }
-  const isTooEarly = (line: TraceRecord): boolean =>
-    listMessages(line).got.some(({ key }) => {
-      const { total, sent, got } = messages.get(key) ?? { total: 0, sent: 0, got: 0 };
-      return sent <= got && sent < total;
-    });
-  const cursors = [...queues.values()].map((lineIndexes) => ({ lineIndexes, next: 0 }));
+  const steps = lines.map((line, lineIndex) => ({ lineIndex, node: line.node ?? '', ...listMessages(line) }));
+  const sent = steps.flatMap((step) => step.sent);
+  const copies = Map.groupBy(sent, ({ key }) => key);
+  const countsByKey = new Map([...copies].map(([key, { length }]) => [key, { total: length, sent: 0, got: 0 }]));
+  const isUnsent = ({ key }: { readonly key: string }): boolean => {
+    const counts = countsByKey.get(key);
+    return counts !== undefined && counts.sent <= counts.got && counts.sent < counts.total;
+  };
+  // The next line of each node is at the end of its stack.
+  const stacks = Map.groupBy(steps.toReversed(), ({ node }) => node);
   const order: number[] = [];
-  while (order.length < lines.length) {
-    const heads = cursors
-      .filter(({ lineIndexes, next }) => next < lineIndexes.length)
-      .sort((one, other) => (one.lineIndexes[one.next] ?? 0) - (other.lineIndexes[other.next] ?? 0));
-    const first =
-      heads.find(({ lineIndexes, next }) => !isTooEarly(lines[lineIndexes[next] ?? 0] as TraceRecord)) ?? heads[0];
-    const lineIndex = first?.lineIndexes[first.next];
-    if (first === undefined || lineIndex === undefined) break;
-    first.next += 1;
-    order.push(lineIndex);
-    const line = lines[lineIndex] as TraceRecord;
-    for (const { key } of listMessages(line).sent) (messages.get(key) as MessageCounts).sent += 1;
-    for (const { key } of listMessages(line).got) {
-      const counts = messages.get(key);
-      if (counts !== undefined) counts.got += 1;
-    }
+  for (;;) {
+    const heads = [...stacks.values()].flatMap((stack) => stack.slice(-1)).sort((a, b) => a.lineIndex - b.lineIndex);
+    const first = heads.find(({ got }) => !got.some(isUnsent)) ?? heads[0];
+    if (first === undefined) return order;
+    stacks.get(first.node)?.pop();
+    order.push(first.lineIndex);
+    for (const side of ['sent', 'got'] as const)
+      for (const { key } of first[side]) {
+        const counts = countsByKey.get(key);
+        if (counts !== undefined) counts[side] += 1;
+      }
   }
-  return order;
 }

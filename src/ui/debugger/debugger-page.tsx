@@ -22,11 +22,10 @@ const RENDER_INTERVAL_MS = 100;
  */
 export function useDebugger(): Debugger {
   const [, redraw] = useState(0);
-  const instance = useRef<Debugger | null>(null);
-  if (instance.current === null) {
+  const [debug] = useState(() => {
     let isScheduled = false;
     let renderedAtMs = 0;
-    instance.current = new Debugger(() => {
+    return new Debugger(() => {
       if (isScheduled) return;
       isScheduled = true;
       const waitMs = Math.max(0, renderedAtMs + RENDER_INTERVAL_MS - performance.now());
@@ -36,8 +35,8 @@ export function useDebugger(): Debugger {
         redraw((times) => times + 1);
       }, waitMs);
     });
-  }
-  return instance.current;
+  });
+  return debug;
 }
 
 const loadOpenTrace = () => import('./open-trace.tsx');
@@ -255,8 +254,8 @@ function TraceAlerts({ debug }: { readonly debug: Debugger }) {
           Roles, terms and indices come from the lines that are shown. The trace says “omitted” where lines are missing.
         </Alert>
       )}
-      {trace === null || trace.dropped === 0 ? null : (
-        <p class="quiet small">The oldest {pluralize(trace.dropped, 'line was', 'lines were')} dropped.</p>
+      {trace === null || trace.first === 0 ? null : (
+        <p class="quiet small">The oldest {pluralize(trace.first, 'line was', 'lines were')} dropped.</p>
       )}
     </>
   );

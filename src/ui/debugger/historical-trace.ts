@@ -1,5 +1,6 @@
 import type { TraceHeader, TraceRecord } from '../../trace/format.ts';
 import type { ApiClient } from '../api/client.ts';
+import type { RequestProblem } from '../api/problem.ts';
 import type { TraceResponse } from '../api/responses.ts';
 import { toTraceParams } from './live-trace.ts';
 import type { ReplayLink } from './replay-link.ts';
@@ -18,10 +19,7 @@ export interface HistoricalTrace {
   readonly coverage: ElectionCoverage;
 }
 
-export interface TraceLoadError {
-  readonly title: string;
-  readonly detail: string;
-}
+export type TraceLoadError = Pick<RequestProblem, 'title' | 'detail'>;
 
 export async function fetchHistoricalTrace(
   client: Pick<ApiClient, 'get'>,

@@ -29,10 +29,6 @@ export interface TraceListener {
 const POLL_INTERVAL_MS = 250;
 const RETRY_DELAY_MS = 1_000;
 
-export interface TraceSubscription {
-  stop(): void;
-}
-
 export const toTraceParams = ({ heartbeats = false, ...filters }: TraceQuery): QueryParams => ({
   ...filters,
   heartbeats: String(heartbeats),
@@ -44,10 +40,10 @@ export function watchTraces(
   events: TraceListener,
   isHidden: () => boolean,
   getQuery: () => TraceQuery = () => ({}),
-): TraceSubscription {
+): { stop(): void } {
   let cursor: string | null = null;
   let stopped = false;
-  let timer: ReturnType<typeof setTimeout> | null = null;
+  let timer: ReturnType<typeof setTimeout> | undefined;
   let hadError = false;
   const unreachable = new Map<string, keyof typeof RECOVERY_LABELS>();
   let lines = 0;
@@ -114,7 +110,6 @@ export function watchTraces(
   }
 
   async function poll(): Promise<void> {
-    timer = null;
     if (isHidden()) return schedulePoll(RETRY_DELAY_MS);
     const response = await client.get<TraceResponse>('v1/debug/trace', { after: cursor, ...toTraceParams(getQuery()) });
     if (stopped) return;
@@ -154,7 +149,7 @@ export function watchTraces(
   return {
     stop() {
       stopped = true;
-      if (timer !== null) clearTimeout(timer);
+      clearTimeout(timer);
     },
   };
 }

@@ -49,7 +49,7 @@ export function TraceActorList({ trace, actors, lineIndex, hasReplay, view, onSe
     return (
       <button key={key} type="button" title={label} aria-current={key === view} onClick={() => onSelect(key)}>
         <bdi>{label}</bdi>{' '}
-        <span class="actor-state" data-state-name={state}>
+        <span class="actor-state quiet small" data-state-name={state}>
           {state}
         </span>
       </button>

@@ -13,25 +13,25 @@ interface NodeCardProps {
 
 const VISIBLE_ENTRIES_MAX = 4;
 
-const ACTION_ICONS: Readonly<Record<SandboxActionKind, LucideIcon>> = {
-  stop: Power,
-  start: Power,
-  cut: Unplug,
-  reconnect: Plug,
-  slow: Snail,
-  restoreDisk: Gauge,
-  task: CalendarPlus,
-  schedule: CalendarPlus,
+const ACTION_BUTTONS: Readonly<Record<SandboxActionKind, readonly [icon: LucideIcon, text: string]>> = {
+  stop: [Power, 'Stop this node'],
+  start: [Power, 'Start this node'],
+  cut: [Unplug, 'Cut its network'],
+  reconnect: [Plug, 'Reconnect'],
+  slow: [Snail, 'Slow its disk'],
+  restoreDisk: [Gauge, 'Restore its disk'],
+  task: [CalendarPlus, 'Create a task'],
+  schedule: [CalendarPlus, 'Create a task'],
 };
 
 /** Shows one sandbox node: its role, the log on its disk, and the buttons that act on it. */
 export function NodeCard({ status, onAction }: NodeCardProps) {
   const { node, role, isCutOff, isSlow, log } = status;
   const isOff = role === null;
-  const button = (action: SandboxActionKind, text: string, label: string, disabled = false) => {
-    const Icon = ACTION_ICONS[action];
+  const button = (action: SandboxActionKind, label?: string, disabled = false) => {
+    const [Icon, text] = ACTION_BUTTONS[action];
     return (
-      <Button disabled={disabled} label={label} onClick={() => onAction(action)}>
+      <Button disabled={disabled} label={label ?? `${text}, ${node}`} onClick={() => onAction(action)}>
         <Icon size={13} aria-hidden="true" />
         {text}
       </Button>
@@ -51,16 +51,10 @@ export function NodeCard({ status, onAction }: NodeCardProps) {
         ))}
       </p>
       <div class="node-buttons">
-        {isOff
-          ? button('start', 'Start this node', `Start this node, ${node}`)
-          : button('stop', 'Stop this node', `Stop this node, ${node}`)}
-        {isCutOff
-          ? button('reconnect', 'Reconnect', `Reconnect, ${node}`)
-          : button('cut', 'Cut its network', `Cut its network, ${node}`)}
-        {isSlow
-          ? button('restoreDisk', 'Restore its disk', `Restore its disk, ${node}`)
-          : button('slow', 'Slow its disk', `Slow its disk, ${node}`)}
-        {button('schedule', 'Create a task', `Create a task on ${node}`, isOff)}
+        {button(isOff ? 'start' : 'stop')}
+        {button(isCutOff ? 'reconnect' : 'cut')}
+        {button(isSlow ? 'restoreDisk' : 'slow')}
+        {button('schedule', `Create a task on ${node}`, isOff)}
       </div>
     </section>
   );

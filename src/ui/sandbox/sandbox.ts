@@ -1,4 +1,3 @@
-import { roleOf } from '../../raft/role.ts';
 import { extractNodeId } from '../../raft/types.ts';
 import type { Host } from '../../sim/host.ts';
 import { createTraceFile } from '../../sim/trace-file.ts';
@@ -238,11 +237,11 @@ export class Sandbox {
 
   #statusOf(host: Host): NarratedNode {
     const { process: running, disk, nodeId } = host;
-    const role = running?.core.role;
+    const leader = running?.core.role.context.leader ?? null;
     return {
       node: nodeId,
-      role: role === undefined ? null : roleOf(role),
-      leader: role?.context.leader == null ? null : extractNodeId(role.context.leader),
+      role: running?.role ?? null,
+      leader: leader === null ? null : extractNodeId(leader),
       isCutOff: this.#world.isCutOff(host),
       isSlow: disk.slowness > 1,
     };

@@ -1,18 +1,12 @@
-import type { RaftRole } from '../../raft/role.ts';
 import { formatList } from '../../schedule/format-values.ts';
 import type { Task } from '../../tasks/task.ts';
+import type { NarratedNode } from '../debugger/narration/moment.ts';
 import { capitalize } from '../debugger/narration/narrator.ts';
 import type { Delivery } from './simulated-target.ts';
 
 /** The sentences that open and close a scenario. They are derived from the state of the simulation. */
 
-interface NodeRole {
-  readonly node: string;
-  /** Null if the node is stopped. */
-  readonly role: RaftRole | null;
-}
-
-export function describeOpening(nodes: readonly NodeRole[], tasks: readonly Task[]): string {
+export function describeOpening(nodes: readonly NarratedNode[], tasks: readonly Task[]): string {
   const leaders = nodes.filter(({ role }) => role === 'leader').map(({ node }) => `${node} is the leader`);
   const stopped = nodes.filter(({ role }) => role === null).map(({ node }) => `${node} is down`);
   const roles = formatList([...(leaders.length === 0 ? ['There is no leader'] : leaders), ...stopped]);
@@ -24,7 +18,7 @@ export function describeOpening(nodes: readonly NodeRole[], tasks: readonly Task
   return [`${roles}.`, ...dueTimes].join(' ');
 }
 
-export function describeIdleCluster(nodes: readonly NodeRole[], deliveries: readonly Delivery[]): string {
+export function describeIdleCluster(nodes: readonly NarratedNode[], deliveries: readonly Delivery[]): string {
   const leader = nodes.find(({ role }) => role === 'leader');
   if (leader === undefined)
     return 'The cluster cannot make progress. To elect a leader, two of the three nodes must be running and able to reach each other.';

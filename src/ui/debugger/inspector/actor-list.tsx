@@ -3,6 +3,7 @@ import { originOf } from '../../../tasks/callbacks/destination.ts';
 import type { RequestProblem } from '../../api/problem.ts';
 import type { Execution, ResponseOf, Task, TaskListWithRuns } from '../../api/responses.ts';
 import { type FetchState, useFetch } from '../../api/use-fetch.ts';
+import { formatTargetName } from '../../cluster/target-labels.ts';
 import { useDebounced } from '../../components/debounced-filter.ts';
 import { isLeaderless, useLastKnownStatus } from '../../components/last-known-status.ts';
 import { escapeBidiOverrides } from '../../components/names.ts';
@@ -60,17 +61,12 @@ export function ActorList({ page, selected, members, targets }: ActorListProps) 
     ...found.tasks.flatMap((task) => originOf(task) ?? []),
   ]);
   const { value: targetList } = targets;
-  const targetRows = [...targetNames].flatMap((id) =>
-    targetList === null && targets.problem?.code !== 'no_leader'
-      ? []
-      : [
-          {
-            id,
-            label: id.replace(/^https?:\/\//, ''),
-            state: (targetList && findTargetState(id, targetList)) ?? 'no data',
-          },
-        ],
-  );
+  const hasTargets = targetList !== null || targets.problem?.code === 'no_leader';
+  const targetRows = (hasTargets ? [...targetNames] : []).map((id) => ({
+    id,
+    label: formatTargetName({ target: id }),
+    state: (targetList && findTargetState(id, targetList)) ?? 'no data',
+  }));
   const urgent = useUrgentRows(page.client, text === '');
   const tasks = text === '' ? mergeRows(urgent.tasks, found.tasks.map(toTaskRow)) : found.tasks.map(toTaskRow);
   const runs = text === '' ? mergeRows(urgent.runs, found.runs) : found.runs.slice(0, ROWS_MAX);
@@ -209,7 +205,7 @@ function ActorGroup(props: ActorGroupProps) {
               <bdi>{escapeBidiOverrides(label)}</bdi>{' '}
               {detail === undefined ? null : <bdi class="small quiet">{escapeBidiOverrides(detail)}</bdi>}{' '}
               {suffix === undefined ? null : <span>{suffix}</span>}{' '}
-              <span class="actor-state" data-state-name={state}>
+              <span class="actor-state quiet small" data-state-name={state}>
                 {state}
               </span>
             </a>

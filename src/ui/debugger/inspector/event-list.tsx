@@ -55,7 +55,7 @@ export function EventList({ view, index, select, isSimulated = false }: EventLis
   if (events.length === 0)
     return (
       <Panel title="Events">
-        <p class="actor-note">No events. {eventsNote}</p>
+        <p class="actor-note quiet small">No events. {eventsNote}</p>
       </Panel>
     );
   return (
@@ -91,7 +91,7 @@ export function EventList({ view, index, select, isSimulated = false }: EventLis
           </div>
         ))}
       </div>
-      {eventsNote === undefined ? null : <p class="actor-note">{eventsNote}</p>}
+      {eventsNote === undefined ? null : <p class="actor-note quiet small">{eventsNote}</p>}
     </Panel>
   );
 }

@@ -94,14 +94,11 @@ export function explainTask(
     return explain(`The task was ${task.state}${record ? describeCommand(record) : ''}${next}.`);
   }
   const open = findOpenRun(runs);
-  if (task.queued != null) {
-    const { text, links } = explainQueued('The next run', task.queued, task.next_at);
-    return explain(text, [...(open ? linkToRun(open) : []), ...links]);
-  }
-  if (open !== undefined) {
-    const { text, links } = explainRun(open, task, target, sender);
-    return explain(text, [...linkToRun(open), ...links]);
-  }
+  const pending =
+    task.queued == null
+      ? open && explainRun(open, task, target, sender)
+      : explainQueued('The next run', task.queued, task.next_at);
+  if (pending !== undefined) return explain(pending.text, [...(open ? linkToRun(open) : []), ...pending.links]);
   const next =
     task.next_at == null
       ? task.open_executions

@@ -54,15 +54,7 @@ export class Narrator {
   }
 
   #getOrCreateState(node: string): NodeState {
-    const state = this.#nodes.get(node) ?? {
-      log: new Map(),
-      hasRestarted: true,
-      ackedIndex: 0,
-      absentLeader: null,
-      isTransferee: false,
-      isCollectingPreVotes: false,
-      voteRequests: new Map(),
-    };
+    const state = this.#nodes.get(node) ?? new NodeState();
     this.#nodes.set(node, state);
     return state;
   }
@@ -222,20 +214,20 @@ export class Narrator {
 }
 
 /** The state that the narrator tracks per node. */
-interface NodeState {
-  readonly log: Map<number, TracedEntry>;
+class NodeState {
+  readonly log = new Map<number, TracedEntry>();
   /** Whether the node has just started, so that its log has only the entries that reached its disk. */
-  hasRestarted: boolean;
+  hasRestarted = true;
   /** The highest log index that the node has acknowledged to a leader. */
-  ackedIndex: number;
+  ackedIndex = 0;
   /** The leader for which the node's probe found no connection. */
-  absentLeader: string | null;
+  absentLeader: string | null = null;
   /** Whether the leader is transferring leadership to the node, which then campaigns without a pre-vote. */
-  isTransferee: boolean;
+  isTransferee = false;
   /** Whether the node has started a pre-vote and has not withdrawn from it. */
-  isCollectingPreVotes: boolean;
+  isCollectingPreVotes = false;
   /** The latest vote or pre-vote request from each peer. */
-  readonly voteRequests: Map<string, TracedMessage>;
+  readonly voteRequests = new Map<string, TracedMessage>();
 }
 
 const VOTE_REQUEST_KINDS: ReadonlySet<string> = new Set(['pre-vote', 'vote']);

@@ -47,7 +47,7 @@ export function PlaybackControls(props: PlaybackControlsProps) {
   };
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: the key events come from the buttons inside
-    <div class="steps" ref={controls} onKeyDown={onKeyDown}>
+    <div class="steps buttons" ref={controls} onKeyDown={onKeyDown}>
       <Button kind="main" disabled={isFinished} onClick={next}>
         <StepForward size={14} aria-hidden="true" />
         Next step

@@ -88,8 +88,8 @@ function ZoomableDiagram({ children, ...props }: DiagramProps & { readonly child
       >
         <Diagram {...props} width={zoom.width} />
       </section>
-      {legend === '' ? null : <p class="statechart-legend">{legend}</p>}
-      <div class="statechart-controls">
+      {legend === '' ? null : <p class="statechart-legend quiet small">{legend}</p>}
+      <div class="statechart-controls quiet small">
         {children}
         <Button kind="plain" label="Zoom out" onClick={zoom.zoomOut}>
           <ZoomOut size={16} aria-hidden="true" />

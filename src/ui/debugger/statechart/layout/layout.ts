@@ -1,7 +1,5 @@
-import type { ELK, ElkEdgeSection, ElkExtendedEdge, ElkNode } from 'elkjs/lib/elk.bundled.js';
-import elkModule from 'elkjs/lib/elk.bundled.js';
-import type { Chart, ChartState, ChartTransition } from '../../../../../machines/chart.ts';
-import { formatTransition } from '../../../../../machines/chart.ts';
+import elkModule, { type ELK, type ElkEdgeSection, type ElkExtendedEdge, type ElkNode } from 'elkjs/lib/elk.bundled.js';
+import { type Chart, type ChartState, type ChartTransition, formatTransition } from '../../../../../machines/chart.ts';
 import type { ArrowLayout, ChartLayout, LabelLayout, LayoutBox, StateLayout } from '../chart-layout.ts';
 import type { Point } from './routing.ts';
 
@@ -171,21 +169,13 @@ function pathOf({ sections = [] }: ElkExtendedEdge): string {
 }
 
 function sectionPath({ startPoint, bendPoints = [], endPoint }: ElkEdgeSection): string {
-  const points = [startPoint, ...bendPoints, endPoint];
-  const parts = [`M${roundToTenth(startPoint.x)} ${roundToTenth(startPoint.y)}`];
-  for (let at = 1; at < points.length - 1; at += 1) {
-    const before = points[at - 1];
-    const corner = points[at];
-    const after = points[at + 1];
-    if (before === undefined || corner === undefined || after === undefined) break;
-    const enter = stepToward(corner, before);
-    const leave = stepToward(corner, after);
-    parts.push(
-      `L${roundToTenth(enter.x)} ${roundToTenth(enter.y)}Q${roundToTenth(corner.x)} ${roundToTenth(corner.y)} ${roundToTenth(leave.x)} ${roundToTenth(leave.y)}`,
-    );
-  }
-  parts.push(`L${roundToTenth(endPoint.x)} ${roundToTenth(endPoint.y)}`);
-  return parts.join('');
+  const format = ({ x, y }: Point): string => `${roundToTenth(x)} ${roundToTenth(y)}`;
+  const corners = bendPoints.map((corner, at) => {
+    const enter = stepToward(corner, bendPoints[at - 1] ?? startPoint);
+    const leave = stepToward(corner, bendPoints[at + 1] ?? endPoint);
+    return `L${format(enter)}Q${format(corner)} ${format(leave)}`;
+  });
+  return `M${format(startPoint)}${corners.join('')}L${format(endPoint)}`;
 }
 
 function stepToward(from: Point, to: Point): Point {
