@@ -93,8 +93,7 @@ function formatStatus(report: HealthReport, width?: number): readonly string[] {
 }
 
 function formatTitle(incident: Incident): string {
-  const { kind = 'queued', target = null, limit = null, cause = null, task_count = 0 } = incident;
-  const tasks = (incident.tasks ?? []).map(({ id, namespace, key, name }) => ({ id, namespace, key, name }));
+  const { kind = 'queued', target = null, limit = null, cause = null, task_count = 0, tasks = [] } = incident;
   // A newer node may report a kind that has no title here.
   return formatIncident({ ...incident, kind, target, limit, cause, task_count, tasks }) ?? kind;
 }

@@ -23,3 +23,13 @@ test('the incident and the health of a task name its missing upstream task, and 
   await client().update({ key: 'index' }, { after: ['broken'] });
   assert.match(await run('task', 'show', 'key:index'), /upstream task export was missing/);
 });
+
+test('an incident names a task without a name or key by its route', async (t) => {
+  const { put, client, advance, url } = await startLinkedTasks(t);
+  await put('dump', { schedule: NIGHTLY });
+  await client().create({ after: ['dump'], callback: { url: 'http://127.0.0.1:9/upload' } });
+  await client().cancel({ key: 'dump' });
+  await advance('01T09:00');
+  const { out } = await runCliInProcess(['status', '--server', url()]);
+  assert.match(out, /Runs failing: \S*127\.0\.0\.1:9\S* \(upstream task dump was missing\)/);
+});
