@@ -178,13 +178,9 @@ export interface ScheduleParseContext {
 }
 
 /** The restrictions as the client sent them, before time zone and seed are added. */
-export interface ScheduleRestrictionsInput {
-  readonly startsAtMs?: number;
-  readonly endsAtMs?: number;
+export interface ScheduleRestrictionsInput extends Omit<ScheduleRestrictions, 'except' | 'jitter'> {
   /** Day ranges and calendar names. */
   readonly except?: readonly (DaySpan | string)[];
-  readonly otherwise?: WorkdayMove;
-  readonly workdays?: readonly number[];
   readonly jitterMs?: number;
 }
 

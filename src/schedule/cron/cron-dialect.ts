@@ -81,20 +81,16 @@ function interpretationsOf(words: readonly ScheduleToken[]): readonly Interpreta
     if (/^[12][0-9]{3}/.test(last) || (hasQuestionMarkAt(2, 4) && YEAR.test(last)))
       return [interpretAsEventBridge(words)];
     const line = { words, year: null };
-    return hasQuestionMarkAt(DAY_OF_MONTH_AT, DAY_OF_WEEK_AT)
-      ? [line, { ...line, ...convertQuartzWeekdays(words) }]
-      : [line];
+    return hasQuestionMarkAt(DAY_OF_MONTH_AT, DAY_OF_WEEK_AT) ? [line, convertQuartzWeekdays(line)] : [line];
   }
   if (words.length !== 7 || !YEAR.test(last)) return [];
   const line = { words: words.slice(0, 6), year: yearOf(words) };
-  const quartz = { ...line, ...convertQuartzWeekdays(line.words) };
+  const quartz = convertQuartzWeekdays(line);
   return hasQuestionMarkAt(DAY_OF_MONTH_AT, DAY_OF_WEEK_AT) ? [quartz] : [line, quartz];
 }
 
-const interpretAsEventBridge = (words: readonly ScheduleToken[]): Interpretation => ({
-  ...convertQuartzWeekdays(words.slice(0, 5)),
-  year: yearOf(words),
-});
+const interpretAsEventBridge = (words: readonly ScheduleToken[]): Interpretation =>
+  convertQuartzWeekdays({ words: words.slice(0, 5), year: yearOf(words) });
 
 /**
  * An expression such as `cron(0 9 * * 1-5)` has no year field, so its weekdays may follow either EventBridge or
@@ -102,12 +98,8 @@ const interpretAsEventBridge = (words: readonly ScheduleToken[]): Interpretation
  */
 function interpretCronCall(words: readonly ScheduleToken[]): readonly Interpretation[] {
   if (words.length === 6) return [interpretAsEventBridge(words)];
-  return words.length === 5
-    ? [
-        { words, year: null },
-        { ...convertQuartzWeekdays(words), year: null },
-      ]
-    : [];
+  const line = { words, year: null };
+  return words.length === 5 ? [line, convertQuartzWeekdays(line)] : [];
 }
 
 function yearOf(words: readonly ScheduleToken[]): ScheduleToken | null {
@@ -119,16 +111,16 @@ function yearOf(words: readonly ScheduleToken[]): ScheduleToken | null {
  * Replaces Quartz weekday numbers with names, which mean the same in every dialect. A lone `L` means Saturday, the last
  * day of the week.
  */
-function convertQuartzWeekdays(words: readonly ScheduleToken[]): Pick<Interpretation, 'words' | 'invalidWeekday'> {
+function convertQuartzWeekdays({ words, year }: Interpretation): Interpretation {
   const word = words.at(-1) ?? { text: '', start: 0 };
   const parts = word.text.split(',').map((item) => /^([^/#]*)(.*)$/s.exec(item) ?? [item, item, '']);
-  if (parts.some(([, days = '']) => /0|8|9|[1-9][0-9]/.test(days))) return { words, invalidWeekday: word };
+  if (parts.some(([, days = '']) => /0|8|9|[1-9][0-9]/.test(days))) return { words, year, invalidWeekday: word };
   const named = parts.map(([, days = '', rest = '']) => {
     const byName = days.replace(/[1-7]/g, (day) => WEEKDAY_ABBREVIATIONS[Number(day) - 1] ?? day);
     // Quartz does not allow `L` in a list.
     return `${/^L$/i.test(word.text) ? 'SAT' : byName}${rest}`;
   });
-  return { words: [...words.slice(0, -1), { ...word, text: named.join(',') }] };
+  return { words: [...words.slice(0, -1), { ...word, text: named.join(',') }], year };
 }
 
 function validateInterpretation(

@@ -376,14 +376,13 @@ interface HashRange extends Range {
 
 /** Parses `H` or `H(a-b)`, or `~` and `a~b`, which some other crons use. Returns null if the item is something else. */
 function parseHashRange(rule: CronFieldRule, text: string, start: number): ScheduleParseResult<HashRange> | null {
+  if (/^[H~]$/i.test(text)) return ok({ first: rule.min, last: rule.hashMax, explicit: false });
   const tilde = text.indexOf('~');
-  if (text === '~') return ok({ first: rule.min, last: rule.hashMax, explicit: false });
   if (tilde >= 0) {
     const range = `${text.slice(0, tilde) || rule.min}-${text.slice(tilde + 1) || rule.cycleMax}`;
     return parseAscendingRange(rule, range, start);
   }
   if (!/^H(?![A-Z])/i.test(text)) return null;
-  if (text.length === 1) return ok({ first: rule.min, last: rule.hashMax, explicit: false });
   const inner = /^H\(([^()]*)\)$/i.exec(text)?.[1];
   if (inner !== undefined && isRange(inner)) return parseAscendingRange(rule, inner, start + 2);
   const fixes = /^[0-9]+$/.test(inner ?? '') ? [{ start, end: start + text.length, text: inner ?? '' }] : [];
@@ -434,7 +433,7 @@ function parseValue(rule: CronFieldRule, text: string, start: number): ScheduleP
     return refuseAt(start, `${quoteInput(text)} is not ${rule.singular}: ${rule.range}`);
   }
   const name = rule.names.indexOf(text.toUpperCase());
-  if (name >= 0) return ok(name + rule.namesFrom);
+  if (name >= 0) return ok(name + rule.min);
   const end = start + text.length;
   const long = rule.longNames.find((full) => full.startsWith(text.toUpperCase()) && text.length > 3);
   if (long !== undefined) {

@@ -15,9 +15,8 @@ export interface CronFieldRule {
   readonly cycleMax: number;
   /** The highest value for a bare `H`. For the day of the month it is 28, so that every month has the day. */
   readonly hashMax: number;
-  /** Three-letter names. The first one has the value `namesFrom`. */
+  /** Three-letter names. The first one has the value `min`. */
   readonly names: readonly string[];
-  readonly namesFrom: number;
   /** Full names. They are rejected, and the error suggests the three-letter form. */
   readonly longNames: readonly string[];
   /** The singular for error messages, such as `a minute`. */
@@ -44,19 +43,7 @@ function createNumericRule(
   plural: string,
 ): CronFieldRule {
   const range = `${plural} range from ${min} to ${max}`;
-  return {
-    name,
-    min,
-    max,
-    cycleMax: max,
-    hashMax: max,
-    names: [],
-    namesFrom: 0,
-    longNames: [],
-    singular,
-    plural,
-    range,
-  };
+  return { name, min, max, cycleMax: max, hashMax: max, names: [], longNames: [], singular, plural, range };
 }
 
 const SECOND = createNumericRule('second', 0, 59, 'a second', 'seconds');
@@ -70,7 +57,6 @@ export const DAY_OF_MONTH_RULE: CronFieldRule = {
 export const MONTH_RULE: CronFieldRule = {
   ...createNumericRule('month', 1, 12, 'a month', 'months'),
   names: LONG_MONTHS.map(abbreviate),
-  namesFrom: 1,
   longNames: LONG_MONTHS,
   range: 'months range from 1 to 12, or from JAN to DEC',
 };
@@ -79,7 +65,6 @@ export const DAY_OF_WEEK_RULE: CronFieldRule = {
   cycleMax: 6,
   hashMax: 6,
   names: WEEKDAY_ABBREVIATIONS,
-  namesFrom: 0,
   longNames: LONG_DAYS,
   range: 'days of the week range from 0 to 7 (0 and 7 are Sunday), or from SUN to SAT',
 };

@@ -2,7 +2,7 @@ import { SCHEDULE_CHARS_MAX } from '../limits.ts';
 import { getZonedCron } from '../next-fire.ts';
 import { formatLocalTime } from '../preview.ts';
 import type { CronSchedule, DstPolicy, Schedule } from '../types.ts';
-import { findZone, type Zone } from '../zones/time-zone.ts';
+import { findZone, listOffsetChanges, type OffsetChange, type Zone } from '../zones/time-zone.ts';
 import { findNextLocalMatchSec } from './cron-fires.ts';
 
 /** How another scheduler's interpretation of a cron expression differs from that of Linux cron and xcron. */
@@ -56,12 +56,6 @@ export function translateDayFields(system: SchedulerDialect, line: string): stri
   ].join('');
 }
 
-interface OffsetChange {
-  readonly atSec: number;
-  readonly beforeSec: number;
-  readonly afterSec: number;
-}
-
 const COMPARISON_HORIZON_SEC = 5 * 366 * 86_400;
 
 /**
@@ -71,26 +65,19 @@ const COMPARISON_HORIZON_SEC = 5 * 366 * 86_400;
  */
 export function createDstComparer(system: SchedulerDialect, nowMs: number): (schedule: Schedule) => string | null {
   const nowSec = Math.floor(nowMs / 1_000);
+  const untilSec = nowSec + COMPARISON_HORIZON_SEC;
   const changes = new Map<string, readonly OffsetChange[]>();
   const descriptions = new Map<string, string | null>();
   return (schedule) => {
     const zone = schedule.kind === 'cron' ? findZone(schedule.timezone) : null;
     if (schedule.kind !== 'cron' || zone === null) return null;
-    const ofZone = changes.getOrInsertComputed(zone.name, () => offsetChangesOf(zone, nowSec));
+    const ofZone = changes.getOrInsertComputed(zone.name, () => listOffsetChanges(zone, nowSec, untilSec));
     return descriptions.getOrInsertComputed(`${schedule.fields} ${zone.name} ${schedule.dst}`, () => {
       let description: string | null = null;
       for (const change of ofZone) description ??= describeDifferenceAt(change, schedule, zone, system);
       return description;
     });
   };
-}
-
-function offsetChangesOf(zone: Zone, fromSec: number): readonly OffsetChange[] {
-  const periods = zone.offsetPeriods(fromSec, fromSec + COMPARISON_HORIZON_SEC);
-  return periods.slice(1).map(({ startSec, offsetSec }, index) => ({
-    ...{ atSec: startSec, afterSec: offsetSec },
-    beforeSec: periods[index]?.offsetSec ?? offsetSec,
-  }));
 }
 
 function describeDifferenceAt(

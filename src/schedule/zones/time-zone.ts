@@ -14,7 +14,7 @@ export interface ZoneData {
 }
 
 /** A period during which a zone has one offset from UTC. `local = instant + offset`, all in whole seconds. */
-export interface OffsetPeriod {
+interface OffsetPeriod {
   readonly startSec: number;
   /** The first second after the period. */
   readonly endSec: number;
@@ -26,6 +26,13 @@ export interface Zone {
   offsetSecAt(instantSec: number): number;
   /** The periods that cover everything from `fromSec` to `throughSec`, in order. */
   offsetPeriods(fromSec: number, throughSec: number): readonly OffsetPeriod[];
+}
+
+/** A clock change: its instant, and the offsets before and after it. */
+export interface OffsetChange {
+  readonly atSec: number;
+  readonly beforeSec: number;
+  readonly afterSec: number;
 }
 
 export const DAY_SEC = 86_400;
@@ -67,6 +74,15 @@ export function findZone(name: string): Zone | null {
   if (zone === null) unknownNames.set(name, 1);
   else zones.set(name, zone);
   return zone;
+}
+
+export function listOffsetChanges(zone: Zone, fromSec: number, throughSec: number): readonly OffsetChange[] {
+  const periods = zone.offsetPeriods(fromSec, throughSec);
+  return periods.slice(1).map(({ startSec: atSec, offsetSec: afterSec }, index) => ({
+    atSec,
+    beforeSec: periods[index]?.offsetSec ?? afterSec,
+    afterSec,
+  }));
 }
 
 function loadZone(name: string): Zone | null {
