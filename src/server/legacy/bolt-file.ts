@@ -16,7 +16,7 @@ export interface BoltFile {
 }
 
 export type BoltScanItem =
-  | { readonly kind: 'entry'; readonly key: Buffer; readonly value: Buffer }
+  | { readonly kind: 'entry'; readonly key: Buffer; readonly value: Buffer; readonly isBucket: boolean }
   | { readonly kind: 'damage'; readonly what: string };
 
 const MAGIC = 0xed0cdaed;
@@ -73,11 +73,7 @@ function* scanBucketValue(file: BoltFile, value: Buffer): Generator<BoltScanItem
   yield* root === 0 ? elementsOf(value.subarray(BUCKET_HEADER_BYTES), 'a bucket') : scanLeaves(file, root);
 }
 
-type Element =
-  | (BoltScanItem & { readonly kind: 'damage' })
-  | (BoltScanItem & { readonly kind: 'entry'; readonly isBucket: boolean });
-
-function* scanLeaves(file: BoltFile, root: number): Generator<Element> {
+function* scanLeaves(file: BoltFile, root: number): Generator<BoltScanItem> {
   const stack = [root];
   // In a corrupt file, page references may form a cycle.
   let pagesRemaining = file.pages;
@@ -106,7 +102,7 @@ function childrenOf(page: Buffer): number[] {
   );
 }
 
-function* elementsOf(page: Buffer, name: string): Generator<Element> {
+function* elementsOf(page: Buffer, name: string): Generator<BoltScanItem> {
   const count = page.length < PAGE_HEADER_BYTES || page.readUInt16LE(8) !== IS_LEAF ? null : page.readUInt16LE(10);
   if (count === null) return yield { kind: 'damage', what: `${name} has no entries` };
   for (let element = 0; element < count; element += 1) {

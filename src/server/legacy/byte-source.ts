@@ -46,7 +46,5 @@ export function createByteSource(read: RandomAccessReader): ByteSource {
   };
 }
 
-export const createBufferReader =
-  (bytes: Buffer): RandomAccessReader =>
-  (position, length) =>
-    bytes.subarray(position, position + length);
+export const createBufferSource = (bytes: Buffer): ByteSource =>
+  createByteSource((position, length) => bytes.subarray(position, position + length));

@@ -1,5 +1,6 @@
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { openFile } from '../../store/closing.ts';
 import { legacyLogPath } from '../../store/store-layout.ts';
 import { openBolt } from './bolt-file.ts';
 import type { RandomAccessReader } from './byte-source.ts';
@@ -48,8 +49,10 @@ function readLinkOrEmpty(link: string): string {
  * Returns a version that changes whenever the original xcron writes to its log. Throws `LegacyFormatError` if there is
  * no valid log.
  */
-export const readLegacyLogVersion = (directory: string): string =>
-  withFile(legacyLogPath(directory), (read) => openBolt(read).version);
+export function readLegacyLogVersion(directory: string): string {
+  using log = openFile(legacyLogPath(directory), 'r');
+  return openBolt(readAt(log.fd)).version;
+}
 
 /**
  * Yields all records of the newest snapshot and the log. Their order does not matter, because a task's state only
@@ -58,29 +61,12 @@ export const readLegacyLogVersion = (directory: string): string =>
 export function* readLegacyRecords(directory: string): Generator<LegacyRecord> {
   const { newest, isCorrupt } = newestSnapshot(join(directory, 'snapshots'));
   if (isCorrupt) yield { kind: 'damage', what: 'the newest snapshot is incomplete' };
-  if (newest !== null) yield* readRecordsFromFile(newest, readSnapshotRecords);
-  yield* readRecordsFromFile(legacyLogPath(directory), readLogRecords);
-}
-
-function* readRecordsFromFile(
-  path: string,
-  readRecords: (read: RandomAccessReader) => Generator<LegacyRecord>,
-): Generator<LegacyRecord> {
-  const handle = openSync(path, 'r');
-  try {
-    yield* readRecords(readAt(handle));
-  } finally {
-    closeSync(handle);
+  if (newest !== null) {
+    using snapshot = openFile(newest, 'r');
+    yield* readSnapshotRecords(readAt(snapshot.fd));
   }
-}
-
-function withFile<T>(path: string, work: (read: RandomAccessReader) => T): T {
-  const handle = openSync(path, 'r');
-  try {
-    return work(readAt(handle));
-  } finally {
-    closeSync(handle);
-  }
+  using log = openFile(legacyLogPath(directory), 'r');
+  yield* readLogRecords(readAt(log.fd));
 }
 
 const readAt =

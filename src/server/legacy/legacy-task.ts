@@ -1,3 +1,5 @@
+import { isRecord } from '../../lib/base/is-record.ts';
+import { tryParseJson } from '../../lib/text/try-parse-json.ts';
 import type { LegacyRecord } from './records.ts';
 
 /** One stored version of a task in the original xcron's data files. */
@@ -24,8 +26,8 @@ export function parseLegacyTask({
 }: LegacyRecord & { readonly kind: 'operation' }): LegacyTask | null {
   if (name === 'delete') return { taskId: key, state: LEGACY_STATE_DELETED, dueAtMs: 0, createdAtMs: 0, text: '' };
   const text = name === 'queue' ? decodeQueuedTask(value) : value.toString('utf8');
-  const task = text === null ? null : parseJsonObject(text);
-  if (text === null || task === null) return null;
+  const task = text === null ? null : tryParseJson(text);
+  if (text === null || !isRecord(task)) return null;
   const { task_id: taskId, state, format, create_time: createdAt } = task;
   // The id becomes a task key, and the original xcron only assigned numeric ids.
   if (typeof taskId !== 'string' || !/^[0-9]{1,20}$/.test(taskId)) return null;
@@ -36,15 +38,6 @@ export function parseLegacyTask({
 }
 
 function decodeQueuedTask(value: Buffer): string | null {
-  const data = parseJsonObject(value.toString('utf8'))?.data;
-  return typeof data === 'string' ? Buffer.from(data, 'base64').toString('utf8') : null;
-}
-
-function parseJsonObject(text: string): Readonly<Record<string, unknown>> | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>) : null;
-  } catch {
-    return null;
-  }
+  const queued = tryParseJson(value.toString('utf8'));
+  return isRecord(queued) && typeof queued.data === 'string' ? Buffer.from(queued.data, 'base64').toString() : null;
 }

@@ -1,7 +1,7 @@
 import { openBolt, scanBucket } from './bolt-file.ts';
 import {
   type ByteSource,
-  createBufferReader,
+  createBufferSource,
   createByteSource,
   LegacyFormatError,
   type RandomAccessReader,
@@ -26,10 +26,9 @@ export function* readLogRecords(read: RandomAccessReader): Generator<LegacyRecor
 
 function* decodeLogEntry(entry: Buffer): Generator<LegacyRecord> {
   try {
-    const fields = readMsgpackMap(createByteSource(createBufferReader(entry)));
+    const fields = readMsgpackMap(createBufferSource(entry));
     const data = fields.get('Data');
-    if (fields.get('Type') === COMMAND && Buffer.isBuffer(data))
-      yield decodeRecord(createByteSource(createBufferReader(data)));
+    if (fields.get('Type') === COMMAND && Buffer.isBuffer(data)) yield decodeRecord(createBufferSource(data));
   } catch (error) {
     yield toCorruptionRecord(error);
   }

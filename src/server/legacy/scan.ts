@@ -1,3 +1,4 @@
+import { FINISHED_TASK_RETENTION_MS } from '../../tasks/limits.ts';
 import { LEGACY_STATE_DONE, LEGACY_STATE_STARTED, type LegacyTask, parseLegacyTask } from './legacy-task.ts';
 import type { LegacyRecord } from './records.ts';
 
@@ -44,19 +45,14 @@ const LEGACY_LATENESS_MAX_MS = 60_000;
 /**
  * Classifies a task for migration. Tasks that became due while nothing was running are fired late, as after a node's
  * downtime. The original xcron loses waiting tasks when it restarts, so tasks that became due while it was running are
- * not fired: their clients have long known about the loss. `retentionMs` is how long a node retains a task that it has
- * fired; an older task might be fired twice.
+ * not fired: their clients have long known about the loss. A node retains a task that it has fired only for the
+ * retention period; an older task might be fired twice.
  */
-export function classifyLegacyTask(
-  task: LegacyTask,
-  { states, lastSeenMs, corruption }: LegacyScan,
-  nowMs: number,
-  retentionMs: number,
-): MigrationStatus {
-  const state = states.get(task.taskId) ?? LEGACY_STATE_DONE;
+export function classifyLegacyTask(task: LegacyTask, scan: LegacyScan, nowMs: number): MigrationStatus {
+  const state = scan.states.get(task.taskId) ?? LEGACY_STATE_DONE;
   if (state >= LEGACY_STATE_DONE) return null;
-  if (task.dueAtMs < nowMs - retentionMs) return 'old';
+  if (task.dueAtMs < nowMs - FINISHED_TASK_RETENTION_MS) return 'old';
   if (state === LEGACY_STATE_STARTED) return 'begun';
-  const mayHaveBeenDropped = corruption !== null || task.dueAtMs < lastSeenMs - LEGACY_LATENESS_MAX_MS;
+  const mayHaveBeenDropped = scan.corruption !== null || task.dueAtMs < scan.lastSeenMs - LEGACY_LATENESS_MAX_MS;
   return task.dueAtMs < nowMs && mayHaveBeenDropped ? 'missed' : 'waits';
 }

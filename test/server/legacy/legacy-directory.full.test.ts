@@ -38,7 +38,7 @@ function classifyTasks(directory: string, nowMs: number) {
   }
   const named = [...tasks.values()].map((task) => [
     new URL(JSON.parse(task.text).callback.url).pathname.slice(1),
-    classifyLegacyTask(task, scan, nowMs, 7 * DAY),
+    classifyLegacyTask(task, scan, nowMs),
   ]);
   return { corruption: scan.corruption, fates: Object.fromEntries(named) };
 }
