@@ -32,9 +32,6 @@ export function createMovableClock(start: string | Date = new Date()): MovableCl
       `the start time of a clock must be in the range ${RANGE_DESCRIPTION}, such as '2027-01-01T00:00:00Z'`,
     );
   let nowMs = startMs;
-  const moveTo = (ms: number): void => {
-    nowMs = Math.max(nowMs, ms);
-  };
   const clock: Clock = {
     ...systemClock,
     nowMs: () => nowMs,
@@ -49,7 +46,7 @@ export function createMovableClock(start: string | Date = new Date()): MovableCl
       const next = await Promise.all([...nodes].map((node) => node.waitUntilIdle(untilMs)));
       if (nowMs >= untilMs) return;
       // The clock stays if work has just become due, because rate limits also advance with real time.
-      moveTo(Math.min(untilMs, ...next.filter((ms) => ms !== null)));
+      nowMs = Math.max(nowMs, Math.min(untilMs, ...next.filter((ms) => ms !== null)));
     }
   }
 

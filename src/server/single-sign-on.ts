@@ -1,21 +1,13 @@
 import type { SecureContext } from 'node:tls';
 import type { Logger } from 'pino';
 import type { SingleSignOn } from '../api/http/auth/single-sign-on.ts';
-import type { Clock } from '../lib/base/clock.ts';
-import {
-  type CaCertificateEnvVars,
-  createTrustedTlsContext,
-} from '../node/delivery/http/connections/ca-certificates.ts';
+import { systemClock } from '../lib/base/clock.ts';
+import { createTrustedTlsContext } from '../node/delivery/http/connections/ca-certificates.ts';
 import { parseGroupGrant } from '../tasks/access/group-grants.ts';
 import type { SettingValues } from './config/settings.ts';
 
 /** Returns the options of single sign-on, or null if it is off. The provider needs a CA that callbacks trust. */
-export function configureSingleSignOn(
-  values: SettingValues,
-  clock: Clock,
-  environment: CaCertificateEnvVars,
-  log: Logger,
-): SingleSignOn | null {
+export function configureSingleSignOn(values: SettingValues, log: Logger): SingleSignOn | null {
   if (values.oidcIssuer === null) return null;
   let tlsContext: Promise<SecureContext> | undefined;
   return {
@@ -26,9 +18,9 @@ export function configureSingleSignOn(
     nameClaim: values.oidcNameClaim,
     groupsClaim: values.oidcGroupsClaim,
     grants: values.oidcGrants.flatMap((text) => parseGroupGrant(text) ?? []),
-    clock,
+    clock: systemClock,
     createTlsContext() {
-      tlsContext ??= createTrustedTlsContext(environment);
+      tlsContext ??= createTrustedTlsContext(process.env);
       return tlsContext;
     },
     onUnreachable: (why) => log.warn({ why }, 'the keys of the identity provider cannot be read'),

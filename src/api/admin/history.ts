@@ -126,7 +126,6 @@ export const historyOperation = defineOperation({
     'List cluster events and their causes, newest first: leader elections, node starts, membership changes and admin operations; the history survives restarts',
   input: closedObject({}),
   output: closedObject({ items: Type.Array(itemSchema) }),
-  errors: [],
   run: async (_input, { node }) => adminSuccess({ items: buildHistory(node) }),
 });
 

@@ -42,10 +42,9 @@ const identifyEndpoint = ({ name, subject, queue }: MicroEndpoint) => ({ name, s
 
 /** Returns the subscriptions that a node needs to serve this service: the discovery subjects and the endpoints. */
 export function createServiceSubscriptions(
-  { endpoints, data, ...service }: MicroService,
+  { name, version, description, metadata, endpoints, data }: MicroService,
   clock: { nowMs(): number; monotonicMs(): number },
 ): readonly SubscriptionSpec[] {
-  const { name, version, metadata, description } = service;
   const started = new Date(clock.nowMs()).toISOString();
   const id = randomUUID();
   const identity = { name, id, version, metadata };
@@ -82,12 +81,8 @@ export function createServiceSubscriptions(
   const discoverySubscriptions = Object.entries(discoveryResponses).flatMap(([command, buildResponse]) => {
     const type = `io.nats.micro.v1.${command.toLowerCase()}_response`;
     const onMessage = (message: Msg): void => void message.respond(JSON.stringify({ type, ...buildResponse() }));
-    return [`${PREFIX}.${command}`, `${PREFIX}.${command}.${name}`, `${PREFIX}.${command}.${name}.${id}`].map(
-      (subject) => ({
-        subject,
-        onMessage,
-      }),
-    );
+    const subjects = [command, `${command}.${name}`, `${command}.${name}.${id}`];
+    return subjects.map((subject) => ({ subject: `${PREFIX}.${subject}`, onMessage }));
   });
   const endpointSubscriptions = endpointStats.map((stats) => ({
     subject: stats.endpoint.subject,

@@ -24,10 +24,6 @@ export interface AdminRequest {
 
 const validators = new Map<string, Validator>();
 
-function getValidator(operation: AdminOperation): Validator {
-  return validators.getOrInsertComputed(operation.name, () => Compile(operation.input));
-}
-
 export function parseAdminRequest(operation: AdminOperation, data: Uint8Array): Result<AdminRequest, AdminError> {
   const malformed = (detail: string): Result<AdminRequest, AdminError> =>
     refused({ code: 'validation_failed', detail });
@@ -45,7 +41,7 @@ export function parseAdminRequest(operation: AdminOperation, data: Uint8Array): 
   if (requestId !== undefined && !isRequestId(requestId)) {
     return malformed(`"request_id" is not a string of 1 to ${REQUEST_ID_CHARS_MAX} visible ASCII characters`);
   }
-  const validator = getValidator(operation);
+  const validator = validators.getOrInsertComputed(operation.name, () => Compile(operation.input));
   if (!validator.Check(input)) {
     const [first] = validator.Errors(input);
     return malformed(first === undefined ? 'the input does not match the schema' : formatValidationError(first));

@@ -184,24 +184,18 @@ export function startAdminService(options: NatsServiceOptions): NatsService {
       respond: (message: Msg) => respond(ok(operation), message),
     }));
     const kinds = allowsWrites ? (['read', 'admin'] as const) : (['read'] as const);
-    const perNodeEndpoints = kinds.flatMap((kind) => {
-      const route = { cluster, access: kind, allowsWrites };
-      // Each node has its own queue group. With a shared group, only one node would respond.
-      return [
-        {
-          name: `${kind}-node`,
-          subject: singleNodeSubject(cluster, kind, nodeId),
+    const perNodeEndpoints = kinds.flatMap((kind) =>
+      [nodeId, null].map((addressee) => {
+        const route = { cluster, access: kind, nodeId: addressee, allowsWrites };
+        return {
+          name: `${kind}-${addressee === null ? 'all' : 'node'}`,
+          subject: addressee === null ? broadcastSubject(cluster, kind) : singleNodeSubject(cluster, kind, nodeId),
+          // Each node has its own queue group. With a shared group, only one node would respond.
           queue: nodeId,
-          respond: (message: Msg) => respond(resolveOperation(message.subject, { ...route, nodeId }), message),
-        },
-        {
-          name: `${kind}-all`,
-          subject: broadcastSubject(cluster, kind),
-          queue: nodeId,
-          respond: (message: Msg) => respond(resolveOperation(message.subject, { ...route, nodeId: null }), message),
-        },
-      ];
-    });
+          respond: (message: Msg) => respond(resolveOperation(message.subject, route), message),
+        };
+      }),
+    );
     return [...anyNodeEndpoints, ...perNodeEndpoints];
   }
 

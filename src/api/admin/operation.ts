@@ -53,13 +53,14 @@ export interface CheckedOperation<Name extends string, Output extends TSchema> e
 }
 
 interface AdminOperationDefinition<Name extends string, Output extends TSchema>
-  extends Omit<CheckedOperation<Name, Output>, 'run'> {
+  extends Omit<CheckedOperation<Name, Output>, 'errors' | 'run'> {
+  readonly errors?: readonly AdminErrorCode[];
   run(input: AdminInput, context: AdminContext): Promise<AdminOutcome<ResultOf<Output>>>;
 }
 
 export const defineOperation = <Name extends string, Output extends TSchema>(
   operation: AdminOperationDefinition<Name, Output>,
-): CheckedOperation<Name, Output> => operation;
+): CheckedOperation<Name, Output> => ({ errors: [], ...operation });
 
 /** The input of an admin operation, after validation against its schema. */
 export type AdminInput = Readonly<Record<string, unknown>>;

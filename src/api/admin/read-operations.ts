@@ -194,7 +194,6 @@ const statusOperation = defineOperation({
   summary: 'Show the state of the cluster as this node sees it',
   input: emptyInput,
   output: clusterStatusSchema,
-  errors: [],
   run: async (_input, { node, host }) => adminSuccess(toClusterStatusJson(node, host)),
 });
 
@@ -205,7 +204,6 @@ const membersOperation = defineOperation({
   summary: 'List the members; only the leader knows the replication progress of each one',
   input: emptyInput,
   output: closedObject({ items: Type.Array(memberSchema) }),
-  errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.status().members.map(toMemberJson) }),
 });
 
@@ -233,7 +231,6 @@ const auditOperation = defineOperation({
     'List the operations that were requested and their outcomes, newest first, up to the last log entry that this node has applied',
   input: emptyInput,
   output: closedObject({ items: Type.Array(auditRecordSchema) }),
-  errors: [],
   run: async (_input, { node }) => adminSuccess({ items: node.view('operations').map(toAuditRecordJson).toReversed() }),
 });
 
@@ -300,7 +297,6 @@ const readTraceOperation = defineOperation({
       description: 'The trace records.',
     }),
   }),
-  errors: [],
   async run({ after, limit, watch_ms: watchMs }, { node }) {
     const { tracer } = node;
     if (watchMs !== undefined) tracer.watch(Number(watchMs));

@@ -195,7 +195,6 @@ export const listTargetsOperation = defineOperation({
     'List the targets that are down, have a backlog or have a set or lowered concurrency, with their queues, and the health checks',
   input: closedObject({}),
   output: listSchema,
-  errors: [],
   async run(_input, { node }) {
     // The task read serves as a read barrier, so that a follower lists every health check that was acknowledged
     // earlier. If only the barrier fails, a possibly stale list is more useful than an error.
@@ -222,7 +221,6 @@ export const retryTargetOperation = defineOperation({
     }),
   }),
   output: listSchema,
-  errors: [],
   async run({ url }, { node }) {
     const retried = await node.retryTarget(String(url));
     return retried.ok ? adminSuccess(toTargetListJson(retried.value)) : adminUnavailable(retried);
