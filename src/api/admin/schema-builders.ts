@@ -1,5 +1,7 @@
 import {
   type Static,
+  type TArray,
+  type TArrayOptions,
   type TInteger,
   type TObject,
   type TObjectOptions,
@@ -46,6 +48,13 @@ export const optionalStrings = (description: string) => Type.Optional(Type.Array
 /** Unlike `optionalString`, it rejects an empty or a long string. */
 export const optionalText = (maxLength: number, description: string, pattern?: string): TOptional<TString> =>
   Type.Optional(Type.String({ minLength: 1, maxLength, description, ...(pattern === undefined ? {} : { pattern }) }));
+
+/** A validation error continues "must be" with the description. */
+export const optionalPattern = (pattern: string, description: string): TOptional<TString> =>
+  Type.Optional(Type.String({ pattern, description }));
+
+export const optionalArray = <Item extends TSchema>(item: Item, options: TArrayOptions): TOptional<TArray<Item>> =>
+  Type.Optional(Type.Array(item, options));
 
 interface JsonTypes {
   readonly string: string;

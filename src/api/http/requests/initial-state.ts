@@ -2,7 +2,7 @@ import { type Static, Type } from 'typebox';
 import { ok, type Result } from '../../../lib/base/result.ts';
 import type { InitialState } from '../../../tasks/decide/initial-state.ts';
 import { MAX_RUNS_UPPER_BOUND } from '../../../tasks/limits.ts';
-import { closedObject, optionalBoolean } from '../../admin/schema-builders.ts';
+import { closedObject, optionalBoolean, optionalPattern } from '../../admin/schema-builders.ts';
 import { type ApiError, refuseField } from '../responses/api-error.ts';
 import { INVALID_INSTANT_MESSAGE, parseRfc3339 } from './task-draft.ts';
 import { instantSchema } from './task-schema.ts';
@@ -13,11 +13,9 @@ export const initialStateSchema = closedObject(
   {
     paused: optionalBoolean('Whether the task is created paused.'),
     anchor: Type.Optional(instantSchema('The time from which an interval without `starts_at` counts.')),
-    seed: Type.Optional(
-      Type.String({
-        pattern: '^[A-Za-z0-9._-]{1,64}$',
-        description: 'up to 64 letters, digits, dots, hyphens and underscores. It seeds `H`, `~` and jitter',
-      }),
+    seed: optionalPattern(
+      '^[A-Za-z0-9._-]{1,64}$',
+      'up to 64 letters, digits, dots, hyphens and underscores. It seeds `H`, `~` and jitter',
     ),
     runs: Type.Optional(
       Type.Integer({

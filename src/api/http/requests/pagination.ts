@@ -4,7 +4,7 @@ import type { DuePosition } from '../../../store/state/positions.ts';
 import type { ExecutionPosition } from '../../../store/state/queries/executions.ts';
 import type { DeadLetter, FailingTask, MissedRunsCursor } from '../../../store/state/queries/failures.ts';
 import { parseTaskId, type TaskId } from '../../../tasks/task.ts';
-import { closedObject, type JsonOf } from '../../admin/schema-builders.ts';
+import { closedObject, type JsonOf, optionalPattern } from '../../admin/schema-builders.ts';
 import {
   CURSOR_CHARS_MAX,
   EXECUTION_PAGE_ITEMS_DEFAULT,
@@ -38,11 +38,9 @@ export const EXECUTION_PAGE_LIMITS: PageLimits = {
  */
 export function buildCountParameterSchema(max: number, meaning: string) {
   const zeros = String(max).length - 1;
-  return Type.Optional(
-    Type.String({
-      pattern: `^0*([1-9][0-9]{0,${zeros - 1}}|1${'0'.repeat(zeros)})$`,
-      description: `a whole number from 1 to ${max}: ${meaning}`,
-    }),
+  return optionalPattern(
+    `^0*([1-9][0-9]{0,${zeros - 1}}|1${'0'.repeat(zeros)})$`,
+    `a whole number from 1 to ${max}: ${meaning}`,
   );
 }
 

@@ -96,3 +96,11 @@ export const consistencyQuerySchema = closedObject(CONSISTENCY_PARAMETER);
 /** Returns the consistency level that the query requests. The schema has already validated the value. */
 export const parseConsistency = (query: Readonly<Record<string, string>>): Consistency =>
   query.consistency === 'stale' ? 'stale' : 'linearizable';
+
+export const toReadOptions = (
+  query: Readonly<Record<string, string>>,
+  signal: AbortSignal | undefined,
+): { readonly consistency: Consistency; readonly signal: AbortSignal | undefined } => ({
+  consistency: parseConsistency(query),
+  signal,
+});

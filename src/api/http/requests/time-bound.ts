@@ -31,3 +31,9 @@ export function parseTimeBound(text: string, nowMs: number): TimeBound | null {
 
 /** Returns the instant of a bound. A date counts from midnight UTC. */
 export const toUtcMs = (bound: TimeBound): number => (bound.kind === 'instant' ? bound.atMs : bound.day * DAY_MS);
+
+/** Parses an optional bound into its instant. Returns null if the text is invalid. */
+export function parseUtcBound(text: string | undefined, nowMs: number): number | null | undefined {
+  const bound = text === undefined ? undefined : parseTimeBound(text, nowMs);
+  return bound && toUtcMs(bound);
+}

@@ -6,7 +6,7 @@ import {
   formatDaySpan,
 } from '../../../../schedule/calendars/calendar-content.ts';
 import { stripCalendarNamespace } from '../../../../schedule/calendars/calendars.ts';
-import { closedObject, enumSchema, nullable, optionalString } from '../../../admin/schema-builders.ts';
+import { closedObject, enumSchema, nullable, optionalArray, optionalString } from '../../../admin/schema-builders.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
 
 /** The JSON form of a calendar, and its schema. */
@@ -18,16 +18,14 @@ export const calendarFields = {
   namespace: nullable('string', 'The namespace whose tasks can use the calendar. Null if all tasks can use it.'),
   days: dayList('Days off such as `2027-01-01`, and ranges such as `2027-12-24/2027-12-26`.'),
   workdays: Type.Optional(dayList('Extra workdays, such as a working Saturday. Absent if there are none.')),
-  events: Type.Optional(
-    Type.Array(
-      closedObject({
-        name: Type.String({ description: 'The name in the uploaded file.' }),
-        kind: enumSchema(['day_off', 'workday', 'omitted'], 'An omitted event does not affect any task.'),
-        reason: optionalString('Why the event was omitted.'),
-        days: dayList('The days of all events with this name.'),
-      }),
-      { description: 'The named and the omitted events. Absent if there are none.' },
-    ),
+  events: optionalArray(
+    closedObject({
+      name: Type.String({ description: 'The name in the uploaded file.' }),
+      kind: enumSchema(['day_off', 'workday', 'omitted'], 'An omitted event does not affect any task.'),
+      reason: optionalString('Why the event was omitted.'),
+      days: dayList('The days of all events with this name.'),
+    }),
+    { description: 'The named and the omitted events. Absent if there are none.' },
   ),
   last_day: Type.String({ description: 'The last day off or extra workday in the calendar.' }),
 };

@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import type { JobView } from '../../../../node/service/reads/task-views.ts';
 import { JOB_STATES, type JobState } from '../../../../tasks/jobs/job-state.ts';
 import { parseTaskId } from '../../../../tasks/task.ts';
-import { closedObject, optionalEnum, optionalText } from '../../../admin/schema-builders.ts';
+import { closedObject, optionalEnum, optionalPattern, optionalText } from '../../../admin/schema-builders.ts';
 import { PAGE_READ_BATCH_SIZE } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -34,9 +34,7 @@ const readJob = defineRoute({
   summary: 'Read the state, progress, result and error of a job',
   params: { id: Type.String({ description: 'The `id` from `POST /v1/jobs`.' }) },
   query: closedObject({
-    run: Type.Optional(
-      Type.String({ pattern: '^[1-9][0-9]{0,14}$', description: 'a whole number from 1: the run to describe' }),
-    ),
+    run: optionalPattern('^[1-9][0-9]{0,14}$', 'a whole number from 1: the run to describe'),
     ...CONSISTENCY_PARAMETER,
   }),
   success: { status: 200, description: 'The job.', schema: jobViewSchema },

@@ -7,7 +7,7 @@ import { EVENT_KINDS, type FeedEvent } from '../../../../node/observability/even
 import type { EventSubscriber, EventSubscription } from '../../../../node/observability/events/subscription.ts';
 import { ALL_NAMESPACES_SUBSCRIBERS_MAX, SUBSCRIBERS_MAX } from '../../../../node/observability/limits.ts';
 import { parseTaskName, TASK_NAME_PATTERN } from '../../../../tasks/task-name.ts';
-import { closedObject, optionalString } from '../../../admin/schema-builders.ts';
+import { closedObject, optionalPattern, optionalString } from '../../../admin/schema-builders.ts';
 import {
   EVENT_HEARTBEAT_MS,
   EVENT_STREAM_RECONNECT_MS,
@@ -23,7 +23,7 @@ import { type ApiRequest, defineRoute, type ResponseStream } from '../../route.t
 
 const EVENT_KIND_PATTERN = `(${EVENT_KINDS.join('|')})`;
 
-const readEvents = defineRoute({
+export const eventStreamRoute = defineRoute({
   id: 'readEvents',
   method: 'GET',
   path: '/v1/events',
@@ -32,18 +32,11 @@ const readEvents = defineRoute({
     after: optionalString(
       'Continue after the event with this id; it works at every node of the cluster. `oldest` starts with the oldest event in the log. By default, only new events are sent.',
     ),
-    kind: Type.Optional(
-      Type.String({
-        pattern: `^\\s*${EVENT_KIND_PATTERN}(\\s*,\\s*${EVENT_KIND_PATTERN})*\\s*$`,
-        description: `the kinds of events to send, separated by commas. The kinds are ${EVENT_KINDS.join(', ')}`,
-      }),
+    kind: optionalPattern(
+      `^\\s*${EVENT_KIND_PATTERN}(\\s*,\\s*${EVENT_KIND_PATTERN})*\\s*$`,
+      `the kinds of events to send, separated by commas. The kinds are ${EVENT_KINDS.join(', ')}`,
     ),
-    task_id: Type.Optional(
-      Type.String({
-        pattern: TASK_NAME_PATTERN,
-        description: 'the id of a task, or `key:` and its key: only its events are sent',
-      }),
-    ),
+    task_id: optionalPattern(TASK_NAME_PATTERN, 'the id of a task, or `key:` and its key: only its events are sent'),
   }),
   headers: [
     {
@@ -119,8 +112,6 @@ const subscriberLimitError = (limit: number, scope: string): ApiError => ({
 
 const eventIdRefused = (detail: string): ApiError =>
   apiError('event_id_refused', detail, [{ path: '/after', message: 'must be the id of an event, or oldest' }]);
-
-export const eventRoutes = [readEvents];
 
 /**
  * Streams the event feed to one subscriber of `/v1/events` as Server-Sent Events (WHATWG HTML §9.2).

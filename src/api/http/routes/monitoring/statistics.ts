@@ -110,13 +110,10 @@ const countsJson = (values: StatisticsCounts): BodyOf<typeof statisticsCountsSch
   unknown: values.unknown,
   lost_attempts: values.lostAttempts,
   skips: values.skips,
-  lateness:
-    values.lateness === null
-      ? null
-      : {
-          p50_ms: values.lateness.p50Ms,
-          p90_ms: values.lateness.p90Ms,
-          p99_ms: values.lateness.p99Ms,
-          max_ms: values.lateness.maxMs,
-        },
+  lateness: values.lateness && {
+    p50_ms: values.lateness.p50Ms,
+    p90_ms: values.lateness.p90Ms,
+    p99_ms: values.lateness.p99Ms,
+    max_ms: values.lateness.maxMs,
+  },
 });

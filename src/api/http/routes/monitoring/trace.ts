@@ -11,6 +11,7 @@ import {
   closedObject,
   countSchema,
   optionalEnum,
+  optionalPattern,
   optionalString,
   optionalText,
   timestampSchema,
@@ -78,17 +79,10 @@ export const clusterTraceRoute = defineRoute({
     after: optionalString('The cursor of the previous response; by default, all trace records are returned.'),
     from: Type.Optional(instantSchema('The start of a time range in the past.')),
     to: Type.Optional(instantSchema('The end of the time range; by default, now.')),
-    task: Type.Optional(
-      Type.String({
-        pattern: '^[1-9][0-9]{0,18}$',
-        description: 'the id of a task: only the records of that task are returned',
-      }),
-    ),
-    run: Type.Optional(
-      Type.String({
-        pattern: '^[1-9][0-9]{0,14}$',
-        description: 'the number of a run of `task`: only the records of that run are returned',
-      }),
+    task: optionalPattern('^[1-9][0-9]{0,18}$', 'the id of a task: only the records of that task are returned'),
+    run: optionalPattern(
+      '^[1-9][0-9]{0,14}$',
+      'the number of a run of `task`: only the records of that run are returned',
     ),
     target: optionalText(
       TARGET_CHARS_MAX,

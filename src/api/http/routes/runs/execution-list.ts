@@ -21,13 +21,8 @@ import {
   REASON_PARAMETERS,
   TARGET_PARAMETER,
 } from '../../requests/run-filter-parameters.ts';
-import { parseConsistency } from '../../requests/shared-parameters.ts';
-import {
-  INVALID_TIME_BOUND_MESSAGE,
-  parseTimeBound,
-  TIME_BOUND_CHARS_MAX,
-  toUtcMs,
-} from '../../requests/time-bound.ts';
+import { toReadOptions } from '../../requests/shared-parameters.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseUtcBound, TIME_BOUND_CHARS_MAX } from '../../requests/time-bound.ts';
 import { type ApiError, refuseField, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
 import { jobSummarySchema, toJobSummary } from '../../responses/job-summary.ts';
@@ -86,8 +81,8 @@ export const listAllExecutionsRoute = defineRoute({
     if (!filter.ok) return filter.error;
     const read = await node.read(
       'allExecutions',
-      { filter: filter.value, after: page.value.after, limit: page.value.limit },
-      { consistency: parseConsistency(query), signal },
+      { filter: filter.value, ...page.value },
+      toReadOptions(query, signal),
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === null) return unavailableError('starting', UNAVAILABLE_RETRY_AFTER_MS);
@@ -107,19 +102,15 @@ export const listAllExecutionsRoute = defineRoute({
 });
 
 function parseFilter(query: ApiRequest['query'], nowMs: number): Result<ExecutionFilter, ApiError> {
-  const parseOptional = <T>(text: string | undefined, parse: (text: string) => T | null) =>
-    text === undefined ? undefined : parse(text);
   const { tag, namespace, app, job, name, reason, error_type } = query;
   const states = query.state === undefined ? undefined : parseStates(query.state);
-  const taskId = parseOptional(query.task_id, parseTaskId);
+  const taskId = query.task_id === undefined ? undefined : parseTaskId(query.task_id);
   if (taskId === null) return refuseField('/task_id', 'must be the id of a task');
   const target = parseTargetParameter(query.target);
   if (!target.ok) return target;
-  const [from, to] = [query.from, query.to].map((text) => parseOptional(text, (one) => parseTimeBound(one, nowMs)));
-  if (from === null) return refuseField('/from', INVALID_TIME_BOUND_MESSAGE);
-  if (to === null) return refuseField('/to', INVALID_TIME_BOUND_MESSAGE);
-  const fromMs = from && toUtcMs(from);
-  const toMs = to && toUtcMs(to);
+  const [fromMs, toMs] = [query.from, query.to].map((text) => parseUtcBound(text, nowMs));
+  if (fromMs === null) return refuseField('/from', INVALID_TIME_BOUND_MESSAGE);
+  if (toMs === null) return refuseField('/to', INVALID_TIME_BOUND_MESSAGE);
   if (fromMs !== undefined && toMs !== undefined && toMs <= fromMs)
     return refuseField('/to', 'must be later than from');
   const excludesNotifications = query.notifications === 'false';

@@ -15,7 +15,7 @@ import {
   parsePageQuery,
 } from '../../requests/pagination.ts';
 import { CONDITIONAL_ACTION, parsePreconditions } from '../../requests/preconditions.ts';
-import { consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
+import { consistencyQuerySchema, parseConsistency, toReadOptions } from '../../requests/shared-parameters.ts';
 import { findTaskId, findTaskSummary, requestedTaskNotFoundError } from '../../requests/task-lookup.ts';
 import { waitQuerySchema, waitUntilFinished } from '../../requests/wait-parameter.ts';
 import {
@@ -47,11 +47,7 @@ const listExecutions = defineRoute({
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeExecutionCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.read(
-      'executions',
-      { taskId, after, limit: limit + 1 },
-      { consistency: parseConsistency(query), signal },
-    );
+    const read = await node.read('executions', { taskId, after, limit: limit + 1 }, toReadOptions(query, signal));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     if (read.value === undefined) return requestedTaskNotFoundError(request);
     const [queued, runs] = await Promise.all([
@@ -167,7 +163,7 @@ async function findRunById({ node }: ApiContext, { params, query, signal }: ApiR
     const read = await node.read(
       'executions',
       { taskId, after: beforeRun, limit: EXECUTION_PAGE_LIMITS.max },
-      { consistency: parseConsistency(query), signal },
+      toReadOptions(query, signal),
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const runs: readonly Execution[] = read.value ?? [];

@@ -81,22 +81,16 @@ export const failureCausesRoute = defineRoute({
   },
 });
 
+type CauseJson = BodyOf<typeof failureCausesSchema.properties.items.items>;
+
 const toCountsJson = ({ runs, tasks }: RunCounter) => ({ runs, tasks: tasks.size });
 
-const toCauseJson = ({
-  target,
-  job,
-  newest,
-  runs,
-  tasks,
-  firstAtMs,
-}: Cause): BodyOf<typeof failureCausesSchema.properties.items.items> => ({
+const toCauseJson = ({ target, job, newest, firstAtMs, ...counter }: Cause): CauseJson => ({
   target,
   job,
   reason: formatFailureReason(newest),
   error_type: newest.errorType ?? undefined,
-  runs,
-  tasks: tasks.size,
+  ...toCountsJson(counter),
   first_at: toTimestamp(firstAtMs),
   last_at: toTimestamp(newest.endedAtMs),
 });

@@ -50,23 +50,13 @@ export type FailureFilter = { readonly [Field in keyof typeof FAILURE_FILTER_PAR
 
 export function matchesFailureFilter(
   task: TaskSummary,
-  {
-    task_id,
-    tag,
-    name,
-    wholeName,
-    target,
-    origin,
-    delivery,
-    app,
-    job,
-  }: Omit<FailureFilter, keyof NameFilter> & NameFilter,
+  { task_id, tag, target, origin, delivery, ...names }: Omit<FailureFilter, keyof NameFilter> & NameFilter,
 ): boolean {
   const { taskId, definition } = task;
   return (
     (task_id === undefined || taskId === task_id) &&
     (tag === undefined || matchesTagFilter(tag, definition.tags)) &&
-    matchesNameFilter(definition, { app, job, name, wholeName }) &&
+    matchesNameFilter(definition, names) &&
     (target === undefined || callsTarget(definition, target)) &&
     (delivery === undefined || definition.delivery === delivery) &&
     (origin === undefined || destinationOf(definition).target === origin)

@@ -5,7 +5,7 @@ import type { DeadLetter, RunFailure } from '../../../../store/state/queries/fai
 import { destinationOf } from '../../../../tasks/callbacks/destination.ts';
 import { formatFailureReason, matchesFailureReason } from '../../../../tasks/runs/failure-reason.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
-import { closedObject, countSchema, nullable, optionalBoolean } from '../../../admin/schema-builders.ts';
+import { closedObject, countSchema, nullable, optionalArray, optionalBoolean } from '../../../admin/schema-builders.ts';
 import { BULK_ACTION_BATCH_SIZE, BULK_TASKS_MAX, FAILURES_GROUPED_MAX } from '../../limits.ts';
 import {
   buildPageQuerySchema,
@@ -16,7 +16,7 @@ import {
   parsePageQuery,
 } from '../../requests/pagination.ts';
 import { CONDITIONAL_ACTION, parsePreconditions } from '../../requests/preconditions.ts';
-import { NON_EMPTY_FILTER, parseConsistency } from '../../requests/shared-parameters.ts';
+import { NON_EMPTY_FILTER, toReadOptions } from '../../requests/shared-parameters.ts';
 import { findTaskId } from '../../requests/task-lookup.ts';
 import { apiError, invalidField, submitOutcomeToApiError, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse } from '../../responses/checked-json.ts';
@@ -63,11 +63,7 @@ const listDeadLetters = defineRoute({
     const page = parsePageQuery(query, EXECUTION_PAGE_LIMITS, decodeDeadLetterCursor);
     if (!page.ok) return page.error;
     const { limit, after } = page.value;
-    const read = await node.read(
-      'deadLetters',
-      { after, limit: limit + 1 },
-      { consistency: parseConsistency(query), signal },
-    );
+    const read = await node.read('deadLetters', { after, limit: limit + 1 }, toReadOptions(query, signal));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
     return buildPageResponse(
@@ -209,11 +205,9 @@ const bulkResponse = closedObject({
   matched: countSchema('Number of runs that match.'),
   done: countSchema('Number of runs that were retried or discarded.'),
   refused: refusedSchema,
-  skipped: Type.Optional(
-    Type.Array(taskProblemSchema, {
-      description: 'One item for each other run that was left unchanged, with the reason. Absent if there are none.',
-    }),
-  ),
+  skipped: optionalArray(taskProblemSchema, {
+    description: 'One item for each other run that was left unchanged, with the reason. Absent if there are none.',
+  }),
   next_cursor: nullable('string', 'Send it with the same filter to continue; null after the last run.'),
 });
 

@@ -20,13 +20,8 @@ import {
   parseTargetParameter,
   TARGET_PARAMETER,
 } from '../../requests/run-filter-parameters.ts';
-import { parseConsistency } from '../../requests/shared-parameters.ts';
-import {
-  INVALID_TIME_BOUND_MESSAGE,
-  parseTimeBound,
-  TIME_BOUND_CHARS_MAX,
-  toUtcMs,
-} from '../../requests/time-bound.ts';
+import { toReadOptions } from '../../requests/shared-parameters.ts';
+import { INVALID_TIME_BOUND_MESSAGE, parseUtcBound, TIME_BOUND_CHARS_MAX } from '../../requests/time-bound.ts';
 import { invalidField, unavailableError } from '../../responses/api-error.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
 import { missedRunsSchema, pageSchema } from '../../responses/schemas.ts';
@@ -69,20 +64,20 @@ export const listMissedRoute = defineRoute({
     const { task_id: taskId, key, tag, reason, app, job, name } = query;
     const target = parseTargetParameter(query.target);
     if (!target.ok) return target.error;
-    const since = query.since === undefined ? undefined : parseTimeBound(query.since, clock.nowMs());
-    if (since === null) return invalidField('/since', INVALID_TIME_BOUND_MESSAGE);
-    const until = query.until === undefined ? undefined : parseTimeBound(query.until, clock.nowMs());
-    if (until === null) return invalidField('/until', INVALID_TIME_BOUND_MESSAGE);
-    const end = until === undefined ? null : { atMs: toUtcMs(until), taskId: '1' as TaskId, fromMs: 0 };
+    const sinceMs = parseUtcBound(query.since, clock.nowMs());
+    if (sinceMs === null) return invalidField('/since', INVALID_TIME_BOUND_MESSAGE);
+    const untilMs = parseUtcBound(query.until, clock.nowMs());
+    if (untilMs === null) return invalidField('/until', INVALID_TIME_BOUND_MESSAGE);
+    const end = untilMs === undefined ? null : { atMs: untilMs, taskId: '1' as TaskId, fromMs: 0 };
     const after = page.value.after ?? end;
     const read = await node.read(
       'missed',
       { after, limit: EXECUTION_PAGE_ITEMS_MAX + 1 },
-      { consistency: parseConsistency(query), signal },
+      toReadOptions(query, signal),
     );
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { rows, through } = read.value;
-    const recent = rows.filter(({ row }) => since === undefined || row.atMs >= toUtcMs(since));
+    const recent = rows.filter(({ row }) => sinceMs === undefined || row.atMs >= sinceMs);
     const matching = recent.filter(
       (row) =>
         (taskId === undefined || row.task.taskId === taskId) &&

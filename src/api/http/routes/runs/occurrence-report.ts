@@ -15,6 +15,7 @@ import {
   enumSchema,
   type JsonOf,
   nullableObject,
+  optionalArray,
   optionalCount,
   optionalEnum,
   optionalText,
@@ -35,7 +36,7 @@ import {
   TASK_PAGE_LIMITS,
 } from '../../requests/pagination.ts';
 import { parseReportPeriod, REPORT_PERIOD_PARAMETERS, type ZonedPeriod } from '../../requests/report-period.ts';
-import { parseConsistency } from '../../requests/shared-parameters.ts';
+import { parseConsistency, toReadOptions } from '../../requests/shared-parameters.ts';
 import { parseTaskFilter, TASK_KIND_PARAMETERS } from '../../requests/task-filter-parameters.ts';
 import { backpressureError, invalidField, unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, pageResponse, stringifyAs } from '../../responses/checked-json.ts';
@@ -87,14 +88,12 @@ const taskReportSchema = closedObject({
     'The part of the period in which the task existed, but that its ledger does not cover. It is not counted.',
   ),
   total: occurrenceCountsSchema,
-  days: Type.Optional(
-    Type.Array(
-      closedObject({
-        date: Type.String({ description: 'The day, such as `2027-03-14`.' }),
-        ...occurrenceCountsSchema.properties,
-      }),
-      { description: 'The days that have occurrences, oldest first. Absent with `days=false`.' },
-    ),
+  days: optionalArray(
+    closedObject({
+      date: Type.String({ description: 'The day, such as `2027-03-14`.' }),
+      ...occurrenceCountsSchema.properties,
+    }),
+    { description: 'The days that have occurrences, oldest first. Absent with `days=false`.' },
   ),
   exceptions: Type.Array(exceptionSchema, {
     description: `The newest ${REPORT_EXCEPTIONS_MAX} ranges of failed and missed occurrences, newest first.`,
@@ -149,7 +148,7 @@ export const occurrenceReportRoute = defineRoute({
       return { text: taskReportJson(occurrences, zoned, query.days !== 'false'), days: zoned.dates.length };
     };
     if (onlyId !== undefined) {
-      const read = await node.read('occurrences', { taskId: onlyId }, { consistency: parseConsistency(query), signal });
+      const read = await node.read('occurrences', { taskId: onlyId }, toReadOptions(query, signal));
       if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
       const items = read.value === undefined ? [] : [new RawJson(serialize(read.value).text)];
       return pageResponse(reportPageSchema, { items }, null);

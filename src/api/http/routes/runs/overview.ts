@@ -10,7 +10,7 @@ import {
   timestampSchema,
 } from '../../../admin/schema-builders.ts';
 import { buildCountParameterSchema, EXECUTION_PAGE_LIMITS } from '../../requests/pagination.ts';
-import { CONSISTENCY_PARAMETER, consistencyQuerySchema, parseConsistency } from '../../requests/shared-parameters.ts';
+import { CONSISTENCY_PARAMETER, consistencyQuerySchema, toReadOptions } from '../../requests/shared-parameters.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { deadLetterSchema } from '../../responses/schemas.ts';
@@ -55,7 +55,7 @@ const listRunning = defineRoute({
   errors: [],
   async handle({ query, signal }, { node }) {
     const limit = Number(query.limit ?? EXECUTION_PAGE_LIMITS.defaultSize);
-    const read = await node.read('running', undefined, { consistency: parseConsistency(query), signal });
+    const read = await node.read('running', undefined, toReadOptions(query, signal));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { namespace, notifications } = query;
     const runs = read.value.runs.filter(
@@ -116,7 +116,7 @@ const readForecast = defineRoute({
   },
   errors: [],
   async handle({ query, signal }, { node }) {
-    const read = await node.read('forecast', undefined, { consistency: parseConsistency(query), signal });
+    const read = await node.read('forecast', undefined, toReadOptions(query, signal));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { fromMs, minutes, isComplete } = read.value;
     return jsonResponse(forecastSchema, { from: toTimestamp(fromMs), minutes, complete: isComplete });

@@ -2,7 +2,7 @@ import { Type } from 'typebox';
 import { closedObject, timestampSchema } from '../../../admin/schema-builders.ts';
 import { authorizeNamespace } from '../../auth/authorize.ts';
 import { buildCountParameterSchema } from '../../requests/pagination.ts';
-import { CONSISTENCY_PARAMETER, namespaceParameter, parseConsistency } from '../../requests/shared-parameters.ts';
+import { CONSISTENCY_PARAMETER, namespaceParameter, toReadOptions } from '../../requests/shared-parameters.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { jsonResponse } from '../../responses/checked-json.ts';
 import { taskReferenceSchema } from '../../responses/schemas.ts';
@@ -39,7 +39,7 @@ export const upcomingRunsRoute = defineRoute({
     const refusal = authorizeNamespace(namespace, caller);
     if (refusal !== null) return refusal;
     const params = { limit: Number(query.limit ?? ITEMS_DEFAULT), ...(namespace === undefined ? {} : { namespace }) };
-    const read = await node.read('upcomingRuns', params, { consistency: parseConsistency(query), signal });
+    const read = await node.read('upcomingRuns', params, toReadOptions(query, signal));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const items = read.value.map(({ task, atMs }) => ({ task: toTaskReference(task), next_run_at: toTimestamp(atMs) }));
     return jsonResponse(upcomingRunsSchema, { items });

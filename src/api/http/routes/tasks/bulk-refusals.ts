@@ -5,7 +5,7 @@ import { splitByBodySize } from '../../../../tasks/callbacks/large-bodies.ts';
 import type { ChangeCommand, RefusalCode } from '../../../../tasks/decide/command.ts';
 import type { TaskId } from '../../../../tasks/task.ts';
 import type { TaskSummary } from '../../../../tasks/task-summary.ts';
-import { closedObject, nullable, optionalBoolean } from '../../../admin/schema-builders.ts';
+import { closedObject, nullable, optionalArray, optionalBoolean } from '../../../admin/schema-builders.ts';
 import { BULK_TASKS_MAX, CURSOR_CHARS_MAX } from '../../limits.ts';
 import { type ApiError, submitOutcomeToApiError } from '../../responses/api-error.ts';
 import type { BodyOf } from '../../responses/checked-json.ts';
@@ -31,12 +31,10 @@ export const taskProblemSchema = closedObject({
   error: problemSchema,
 });
 
-export const refusedSchema = Type.Optional(
-  Type.Array(taskProblemSchema, {
-    description:
-      'Tasks that the action could not change; it continued past them. A task that has finished, or is already in the wanted state, is not listed. Absent if there are none.',
-  }),
-);
+export const refusedSchema = optionalArray(taskProblemSchema, {
+  description:
+    'Tasks that the action could not change; it continued past them. A task that has finished, or is already in the wanted state, is not listed. Absent if there are none.',
+});
 
 export interface TaskOutcome {
   readonly taskId: TaskId;

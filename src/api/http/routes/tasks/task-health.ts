@@ -1,5 +1,6 @@
 import { Type } from 'typebox';
 import { HEALTH_CANDIDATES_MAX, INCIDENTS_MAX } from '../../../../node/service/limits.ts';
+import { namespaceField } from '../../../../node/service/reads/scope-rules.ts';
 import { toProblemJson } from '../../../../tasks/cluster/problems.ts';
 import { CAUSE_KINDS } from '../../../../tasks/health/health-states.ts';
 import type { HealthCounts, Incident } from '../../../../tasks/health/incidents.ts';
@@ -16,7 +17,7 @@ import {
   timestampSchema,
 } from '../../../admin/schema-builders.ts';
 import { authorizeNamespace } from '../../auth/authorize.ts';
-import { CONSISTENCY_PARAMETER, namespaceParameter, parseConsistency } from '../../requests/shared-parameters.ts';
+import { CONSISTENCY_PARAMETER, namespaceParameter, toReadOptions } from '../../requests/shared-parameters.ts';
 import { unavailableError } from '../../responses/api-error.ts';
 import { type BodyOf, jsonResponse } from '../../responses/checked-json.ts';
 import { longRequestsSchema, missingUpstreamSchema, taskReferenceSchema } from '../../responses/schemas.ts';
@@ -102,10 +103,7 @@ export const taskHealthRoute = defineRoute({
     const { namespace } = query;
     const refusal = authorizeNamespace(namespace, caller);
     if (refusal !== null) return refusal;
-    const read = await node.read('healthSummary', namespace === undefined ? {} : { namespace }, {
-      consistency: parseConsistency(query),
-      signal,
-    });
+    const read = await node.read('healthSummary', namespaceField(namespace), toReadOptions(query, signal));
     if (!read.ok) return unavailableError(read.reason, read.retryAfterMs);
     const { counts, kinds, incidents, isTruncated, truncatedKinds } = read.value;
     const toKindJson = (kind: TaskKind) => ({ ...addTotal(kinds[kind]), truncated: truncatedKinds[kind] });
