@@ -10,9 +10,7 @@ import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import { discoverCluster } from '../cluster/discovery.ts';
 import type { PeerVersionFilter } from '../cluster/peer-versions.ts';
-import { createInitialStatus } from '../cluster/status.ts';
 import type { NodeEvents } from '../dependencies.ts';
-import { createEmptyMetrics } from '../observability/metrics.ts';
 import { Tracer } from '../observability/tracer.ts';
 import { appendInitialConfiguration, type OpenedStores } from './open-stores.ts';
 import { PendingNode } from './pending-node.ts';
@@ -71,6 +69,9 @@ export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode 
     },
   });
   node = new PendingNode({
+    ...options,
+    ...opened,
+    transport,
     startedNode: discovery.found.then((found) => {
       if (found === null) return null;
       directory.joinCluster(found.clusterId);
@@ -81,13 +82,7 @@ export function bootstrapOrJoin(options: BootstrapOrJoinOptions): SchedulerNode 
     cancel: discovery.stop,
     describeWait: () => describeDiscoveryWait(peering, awaited, transport, versions),
     missingPeers: () => discovery.silentPeers().filter((nodeId) => !versions.ignoredNodeIds.includes(nodeId)),
-    peerWarnings: options.peerWarnings,
-    metrics: () => createEmptyMetrics(transport.counts()),
-    status: () => createInitialStatus(directory.identity),
     tracer: new Tracer(directory.identity.nodeId, clock),
-    clock,
-    failed: (error) => events.failed('storage', error),
-    stopped: (health) => events.healthChanged(health),
     async close() {
       await transport.close();
       await projection.close({ flush: false });

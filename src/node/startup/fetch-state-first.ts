@@ -14,9 +14,7 @@ import { groupPaths } from '../../store/store-layout.ts';
 import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
 import type { PeerVersionFilter } from '../cluster/peer-versions.ts';
-import { createInitialStatus } from '../cluster/status.ts';
 import type { NodeEvents } from '../dependencies.ts';
-import { createEmptyMetrics } from '../observability/metrics.ts';
 import { Tracer } from '../observability/tracer.ts';
 import { StateFetcher } from '../recovery/state-transfer.ts';
 import { parseRpcMessage, RPC_KINDS } from '../rpc/messages.ts';
@@ -101,16 +99,13 @@ export async function fetchStateBeforeStart(
   events.fetchingState(why);
   const names = others.map(extractNodeId).join(', ');
   const node = new PendingNode({
+    ...options,
+    transport,
     startedNode: fetchAndRestart(),
     cancel: () => stopping.abort(),
     describeWait: () =>
       `${why.message}, and this disk has no intact copy: waiting for a state transfer from ${names}${formatProblem(transport.connectionProblem() ?? versions.problem)}`,
-    metrics: () => createEmptyMetrics(transport.counts()),
-    status: () => createInitialStatus(directory.identity),
     tracer,
-    clock,
-    failed: (error) => events.failed('storage', error),
-    stopped: (health) => events.healthChanged(health),
     close,
   });
   events.healthChanged(node.health());

@@ -1,11 +1,14 @@
 import type { Clock } from '../../lib/base/clock.ts';
 import { refused } from '../../lib/base/result.ts';
+import type { DataDirectory } from '../../store/data-directory.ts';
 import type { SchedulePlanner } from '../../tasks/occurrences/due-times.ts';
+import type { Transport } from '../../transport/transport.ts';
 import type { SchedulerNode } from '../api.ts';
-import type { ClusterStatus } from '../cluster/status.ts';
+import { type ClusterStatus, createInitialStatus } from '../cluster/status.ts';
+import type { NodeEvents } from '../dependencies.ts';
 import type { NodeHealth } from '../health.ts';
 import { type EventFeed, UNAVAILABLE_FEED } from '../observability/events/event-feed.ts';
-import type { NodeMetrics } from '../observability/metrics.ts';
+import { createEmptyMetrics, type NodeMetrics } from '../observability/metrics.ts';
 import type { Tracer } from '../observability/tracer.ts';
 import { schedulePlanner } from '../scheduler/schedule-planner.ts';
 import { UNAVAILABLE_RETRY_AFTER_MS } from '../service/limits.ts';
@@ -21,15 +24,12 @@ interface PendingNodeOptions {
   describeWait(): string;
   missingPeers?(): readonly string[];
   readonly peerWarnings?: (() => readonly string[]) | undefined;
-  /** Returns the metrics of a node that has done nothing yet. */
-  metrics(): NodeMetrics;
-  status(): ClusterStatus;
+  readonly directory: DataDirectory;
+  readonly transport: Transport;
   /** A placeholder tracer, which stays empty. */
   readonly tracer: Tracer;
   readonly clock: Clock;
-  failed(error: Error): void;
-  /** Called if the node stops before the real node has started. */
-  stopped(health: NodeHealth): void;
+  readonly events: NodeEvents;
   /** Closes the resources if the real node never took them over. */
   close(): Promise<void>;
 }
@@ -69,8 +69,7 @@ export class PendingNode implements SchedulerNode {
   watchTask: SchedulerNode['watchTask'] = (...args) => this.#node?.watchTask(...args) ?? (() => {});
   read: SchedulerNode['read'] = (...args) => (this.#node ?? this.#reader).read(...args);
   view: SchedulerNode['view'] = (...args) => (this.#node ?? this.#reader).view(...args);
-  operate: SchedulerNode['operate'] = (operation, context, requestId) =>
-    this.#node?.operate(operation, context, requestId) ?? Promise.resolve(STARTING_OUTCOME);
+  operate: SchedulerNode['operate'] = (...args) => this.#node?.operate(...args) ?? Promise.resolve(STARTING_OUTCOME);
   recordResponse: SchedulerNode['recordResponse'] = (...args) =>
     this.#node?.recordResponse(...args) ?? Promise.resolve(STARTING_OUTCOME);
   operateLocally: SchedulerNode['operateLocally'] = async (operation, context, requestId, work) =>
@@ -87,8 +86,8 @@ export class PendingNode implements SchedulerNode {
   waitUntilIdle: SchedulerNode['waitUntilIdle'] = (untilMs) =>
     this.#node?.waitUntilIdle(untilMs) ?? Promise.resolve(null);
   missingPeers = (): readonly string[] => this.#node?.missingPeers() ?? this.#options.missingPeers?.() ?? [];
-  status = (): ClusterStatus => this.#node?.status() ?? this.#options.status();
-  metrics = (): NodeMetrics => this.#node?.metrics() ?? this.#options.metrics();
+  status = (): ClusterStatus => this.#node?.status() ?? createInitialStatus(this.#options.directory.identity);
+  metrics = (): NodeMetrics => this.#node?.metrics() ?? createEmptyMetrics(this.#options.transport.counts());
 
   get planner(): SchedulePlanner {
     return this.#node?.planner ?? schedulePlanner;
@@ -119,7 +118,7 @@ export class PendingNode implements SchedulerNode {
 
   #fail(failure: Error): void {
     this.#ended = { state: 'storageFailed', reason: `the node failed to start: ${failure.message}` };
-    this.#options.failed(failure);
+    this.#options.events.failed('storage', failure);
   }
 
   async #stop(): Promise<void> {
@@ -129,7 +128,7 @@ export class PendingNode implements SchedulerNode {
     this.#ended ??= { state: 'draining', reason: 'stopping' };
     await this.#options.close();
     if (this.#ended.state === 'draining') this.#ended = { state: 'stopped', reason: 'stopped' };
-    this.#options.stopped(this.health());
+    this.#options.events.healthChanged(this.health());
   }
 }
 

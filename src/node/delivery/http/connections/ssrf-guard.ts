@@ -194,8 +194,7 @@ export function parseIpv6Bytes(address: string): readonly number[] {
   const [head = '', tail] = hex.split('::');
   const left = groups(head);
   const right = tail === undefined ? [] : groups(tail);
-  const zeros = new Array<number>(8 - left.length - right.length).fill(0);
-  return [...left, ...zeros, ...right].flatMap((group) => [group >> 8, group & 0xff]);
+  return [...left, ...zeros(8 - left.length - right.length), ...right].flatMap((group) => [group >> 8, group & 0xff]);
 }
 
 const groups = (text: string): number[] =>
@@ -215,6 +214,7 @@ const startsWith = (bytes: readonly number[], ...prefix: number[]): boolean =>
   prefix.every((byte, index) => bytes[index] === byte);
 
 const zeros = (count: number): number[] => new Array<number>(count).fill(0);
+const invertBits = (bytes: readonly number[]): number[] => bytes.map((byte) => byte ^ 0xff);
 
 /** An IPv4-mapped address (RFC 4291 §2.5.5.2) is just another spelling of the IPv4 address. */
 const unwrapMapped: Unwrap = (bytes) =>
@@ -240,16 +240,7 @@ const UNWRAPPERS: readonly Unwrap[] = [
   (bytes) => (startsWith(bytes, 0x20, 0x02) ? ipv4At(bytes, 2, 3, 4, 5) : null),
   // Teredo (RFC 4380 §4): first the server, then the client, whose bits are all inverted.
   (bytes) => (startsWith(bytes, 0x20, 0x01, 0, 0) ? ipv4At(bytes, 4, 5, 6, 7) : null),
-  (bytes) =>
-    startsWith(bytes, 0x20, 0x01, 0, 0)
-      ? ipv4At(
-          bytes.map((byte) => byte ^ 0xff),
-          12,
-          13,
-          14,
-          15,
-        )
-      : null,
+  (bytes) => (startsWith(bytes, 0x20, 0x01, 0, 0) ? ipv4At(invertBits(bytes), 12, 13, 14, 15) : null),
   // ISATAP (RFC 5214 §6.1), with or without the universal bit.
   (bytes) =>
     ((bytes[8] ?? 0) & 0xfd) === 0 && bytes[9] === 0 && bytes[10] === 0x5e && bytes[11] === 0xfe
