@@ -30,12 +30,23 @@ const VARIABLE_IN_HOST = /[{$]|%24|%7b/i;
 /** A form percent-encodes the reference. `${secret:-x}` and `${secret:0:4}` belong to a shell. */
 const SECRET_REFERENCE = /(?:\$|%24)(?:\{|%7b)secret(?::|%3a)\w[\w.-]*(?:\}|%7d)/gi;
 
-export function* findLiteralPlaceholders({
+const DOLLAR = /\$|%24/;
+
+/** Every write calls this, and few have a character with which a placeholder starts. */
+export function findLiteralPlaceholders(task: TaskRequests): IteratorObject<Placeholder, undefined> {
+  const { url, headers = {}, body } = task.callback;
+  const mayHaveOne =
+    [url, task.onFailure?.url, task.onSuccess?.url].some((text) => VARIABLE_IN_HOST.test(text ?? '')) ||
+    [body, ...Object.values(headers)].some((text) => DOLLAR.test(text ?? ''));
+  return mayHaveOne ? findInRequests(task) : [].values();
+}
+
+function* findInRequests({
   callback: { url = '', headers = {}, body = null },
   variables,
   onFailure,
   onSuccess,
-}: TaskRequests): Generator<Placeholder> {
+}: TaskRequests): Generator<Placeholder, undefined> {
   for (const [field, notification] of Object.entries({ on_failure: onFailure, on_success: onSuccess }))
     yield* findInUrl(field, notification?.url ?? '', '"variables" applies only to the callback, so remove it');
   if (isReceiverUrl(url)) return;
