@@ -121,11 +121,11 @@ export async function killAtRandom(t: TestContext, rounds: number): Promise<void
         }
       });
       // On a slow machine, the first request takes most of the time until the kill. In every other round, the kill
-      // timer therefore starts at the first response.
+      // timer therefore starts at the second response.
       if (round % 2 === 0)
         await until(
-          () => acknowledged.length > before,
-          () => `no creation was acknowledged:\n${current.output()}`,
+          () => acknowledged.length > before + 1,
+          () => `no two creations were acknowledged:\n${current.output()}`,
         );
       await new Promise((resolve) => setTimeout(resolve, random.next() * LIFE_MS_MAX));
       await current.kill('SIGKILL');

@@ -84,8 +84,8 @@ export const DEPLOY_SCENARIOS: Readonly<Record<string, Scenario>> = {
     const job = await producer.enqueue('act', { action: 'outlast', text: 'finished' });
     await worker.process.waitForEvent('start', 2);
     await worker.stop();
-    const { state, attempts } = await queue.waitForRun(job.id, (run) => run.attempts[0]?.result !== 'open');
-    assert.deepEqual([state, attempts.length], ['succeeded', 1]);
+    const { state } = await queue.waitForRun(job.id, (run) => run.attempts.at(-1)?.result !== 'open');
+    assert.deepEqual([state, worker.starts.toSorted()], ['succeeded', ['aborted 1', 'finished 1']]);
     assert.equal(await producer.result(job), 'finished');
   },
 
