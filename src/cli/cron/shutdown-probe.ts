@@ -5,7 +5,7 @@ const PROBE_TIMEOUT_MS = 5_000;
 
 /**
  * Returns a function that asks systemd whether the machine shuts down (systemctl(1), "is-system-running"). It resolves
- * to false if there is no answer.
+ * to false if systemd does not respond.
  */
 export function createShutdownProbe(): () => Promise<boolean> {
   let hasSystemd = true;
