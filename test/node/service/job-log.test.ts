@@ -58,6 +58,16 @@ test('a renewal stores the log for the next leader, which keeps it at the deadli
   assert.partialDeepStrictEqual((await readRun(id)).attempts, [{ error: 'total_timeout', log: 'row 7\n' }]);
 });
 
+test('a leader that was elected between two heartbeats asks the worker once for its logs', async (t) => {
+  const { create, take, poll, loseLeader } = await start(t);
+  await create({ timeout: '1m' });
+  const { lease } = await take();
+  const mustRelist = async () => (await poll({ running: [lease], waitMs: 100, watchesNewJobs: true })).mustRelist;
+  assert.equal(await mustRelist(), undefined);
+  await loseLeader();
+  assert.deepEqual([await mustRelist(), await mustRelist()], [true, undefined]);
+});
+
 test('a log has no secrets, and none counts from another namespace or a lost poll', async (t) => {
   const { create, take, poll, readLogs, clock } = await start(t);
   const reference = formatSecretReference('api');
