@@ -25,6 +25,24 @@ const CASES: Record<string, Case> = {
     choice: 'daily',
     scenario: { ...BASE, cadence: 'monthEnd', a: { ...PLAIN_TASK, fields: { otherwise: 'previous_workday' } } },
   },
+  'a dependent task reaches `alert_after` as late after a timeout as a plain task': {
+    law: 'done-upstream',
+    choice: 'once',
+    scenario: {
+      ...BASE,
+      startDate: '2027-03-26',
+      cadence: 'fiveMinutes',
+      a: {
+        ...PLAIN_TASK,
+        fields: { retry: { attempts: 3, backoff: '7m' }, timeout: '20s', alert_after: 2, ...ALERTING },
+      },
+      steps: [
+        { action: 'reschedule', key: 'a', afterPeriods: 1.21 },
+        { action: 'change-target', key: 'a', afterPeriods: 0.13, target: 'slower' },
+        { action: 'job-pause', key: 'a', afterPeriods: 1.21 },
+      ],
+    },
+  },
   'the start deadline of a dependent task holds after downtime': {
     law: 'done-upstream',
     choice: 'once',
