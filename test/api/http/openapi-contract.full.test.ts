@@ -6,6 +6,7 @@ import { Compile } from 'typebox/compile';
 import { Check } from 'typebox/value';
 import { buildOpenApiDocument } from '../../../src/api/http/openapi.ts';
 import { ERROR_CATALOGUE, ERROR_CODES } from '../../../src/api/http/responses/error-catalogue.ts';
+import { isRecord } from '../../../src/lib/base/is-record.ts';
 import { randomizedTest } from '../../support/randomized.ts';
 import { SEED_OFFSET } from '../../support/seeds.ts';
 import { isThorough } from '../../support/thorough.ts';
@@ -45,6 +46,10 @@ interface DocumentedRoute {
 const RULES: Readonly<Record<string, readonly [error: RegExp, description: RegExp]>> = {
   'an action takes a whole name': [/\/filter\/name is only a part of/, /The whole name of the task/],
   'type 2 does not repeat': [/format repeats/, /`2` is refused if that repeats/],
+  'the data of a callback is in its body': [
+    /\/callback\/body is missing, and/,
+    /refused in a `callback` without `body`/,
+  ],
   'a backfill range parses': [/\/(from|to) must be a duration such as 30d/, /a duration before now/],
   'the time of a chain parses': [/\/at must be a duration such as 30d/, /one of `times`, or its date/],
   'a chain has no body of its own': [/\/body cannot be combined with "chain"/, /It cannot be combined with `body`/],
@@ -235,6 +240,13 @@ interface Problem {
 /** Whether the server rejected the request as invalid, rather than because of the current state. */
 const isInvalidRequest = ({ status }: Rejection): boolean => status === 400 || status === 413 || status === 422;
 
+/** Applies the rule of createTask, which JSON Schema cannot express, to a request and to its callback. */
+function omitZeroValues(value: unknown): unknown {
+  if (!isRecord(value)) return value;
+  const given = Object.entries(value).filter(([, field]) => field !== null && field !== '' && field !== 0);
+  return Object.fromEntries(given.map(([name, field]) => [name, name === 'callback' ? omitZeroValues(field) : field]));
+}
+
 randomizedTest('the server accepts requests that /openapi.json allows and rejects the others', async () => {
   // No task finishes here, so each request with `wait` would take its full duration.
   const clock = createManualClock();
@@ -251,7 +263,8 @@ randomizedTest('the server accepts requests that /openapi.json allows and reject
     const numRuns = parameters.length === 0 && requestBody === undefined ? 1 : REQUESTS;
     const requests = await fc.sample(requestsTo(one), { numRuns, seed: SEED_OFFSET + REQUESTS + requestCount });
     for (const request of requests) {
-      const { values, body } = request;
+      const { values } = request;
+      const body = described.includes('or `0` is absent') ? omitZeroValues(request.body) : request.body;
       const invalidParameters = parameters.filter(
         (_, at) => values[at] !== undefined && !checks[at]?.Check(values[at]),
       );
