@@ -198,7 +198,8 @@ const followAdviceLaw: Law<AdviceChoice> = {
     // A step with `@manual` has no nights.
     const isManualStep = unsigned.b?.schedule === 'other' && CADENCES[cadence].other === '@manual';
     const b = isManualStep && unsigned.b ? { ...unsigned.b, schedule: 'same' as const } : unsigned.b;
-    return withWideLimits({ ...unsigned, cadence, b });
+    const nightly = CADENCES[cadence].other === '@manual' ? withoutSteps(unsigned, 'reschedule') : unsigned;
+    return withWideLimits({ ...nightly, cadence, b });
   },
   check(trial, choice) {
     const { failure, broken, asked, aside, hasShortHistory } = choice;

@@ -163,10 +163,11 @@ const EDITS: Record<string, (form: TaskForm, task: TaskWithBody) => readonly [Pa
     { alertTo: `${TARGET}/other` },
     { on_failure: { ...on_failure, url: `${TARGET}/other` } },
   ],
-  expect: (_, { expect }) =>
+  // Only a schedule that follows local time can have a time of day.
+  expect: (_, { expect, schedule }) =>
     expect === null
       ? [{}, {}]
-      : expect.within
+      : expect.within && /\*|@after/.test(schedule)
         ? [{ expect: '08:00' }, { expect: { succeeded_by: '08:00' } }]
         : [{ expect: '1m' }, { expect: { within: '1m' } }],
   upstream: (form, { after }) => (after === null ? [{}, {}] : [{ after: `${form.after}, ` }, {}]),
