@@ -24,6 +24,9 @@ const RECORD = join(OUTPUT_DIR, 'record.json');
 const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
 /** The same in the output of `npm run faults`. */
 const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
+/** The title of a failed test, and the first lines of its error. */
+const FAILED_TEST = /^✖ .+(?:\n {2}.+){1,8}/gm;
+const REPEATED_FAILURES_MAX = 3;
 
 const last = readRunRecord(RECORD);
 const flags = parseVerifyFlags(process.argv.slice(2), listChecks({ seed: 0, failedBefore: [] }), last);
@@ -49,6 +52,7 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop.abort());
   const failedNow: string[] = [];
+  const failedTests: string[] = [];
   const times: CheckTime[] = [];
 
   async function run(check: Check): Promise<boolean> {
@@ -71,6 +75,7 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
       process.stdout.write(output);
       failed.add(name);
       failedNow.push(name);
+      failedTests.push(...new Set(output.match(FAILED_TEST)));
     }
     save();
     return hasPassed;
@@ -89,6 +94,8 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
     ...(failedNow.length > 0 ? [`${failedNow.length} failed: ${failedNow.join(', ')}`] : []),
     ...(notRun.length > 0 ? [`${notRun.length} did not run`] : []),
   ];
+  // A CI service may show only the end of a long output.
+  for (const failure of failedTests.slice(0, REPEATED_FAILURES_MAX)) console.log(failure);
   console.log(`of ${checks.length} checks, ${parts.join('; ')} (${formatElapsed(startedAtMs)})`);
   if (seed !== 0) console.log(formatSeed(seed));
   console.log('to continue: npm run verify -- --failed');
