@@ -2,6 +2,7 @@ import type { RaftCore } from '../raft/core.ts';
 import { quorumNeedsAllVoters } from '../raft/quorum.ts';
 import type { LogStore } from '../store/log/log-store.ts';
 import type { Dispatcher } from './delivery/dispatcher.ts';
+import type { DowntimeWitness } from './downtime/downtime-witness.ts';
 import type { Lifecycle } from './lifecycle.ts';
 
 interface FenceOptions {
@@ -9,6 +10,7 @@ interface FenceOptions {
   readonly log: Pick<LogStore, 'markTailLost'>;
   readonly dispatcher: Pick<Dispatcher, 'returnUnsentClaims'>;
   readonly lifecycle: Lifecycle;
+  readonly witness: Pick<DowntimeWitness, 'onFenced'>;
   readonly setIncarnationFloor: (incarnation: number) => void;
 }
 
@@ -18,12 +20,13 @@ interface FenceOptions {
  * Returns false if the log could not persist this: a restart would then vote with a stale log.
  */
 export const createFence =
-  ({ core, log, dispatcher, lifecycle, setIncarnationFloor }: FenceOptions) =>
+  ({ core, log, dispatcher, lifecycle, witness, setIncarnationFloor }: FenceOptions) =>
   (incarnation: number): boolean => {
     // This node's preclaims have been reassigned by now, and it will not be informed.
     dispatcher.returnUnsentClaims(false);
     lifecycle.halt();
     lifecycle.send('LEADER_LOST');
+    witness.onFenced();
     let mayRestart = false;
     try {
       if (!quorumNeedsAllVoters(core.voters)) log.markTailLost();

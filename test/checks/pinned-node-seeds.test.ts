@@ -12,6 +12,7 @@ const PINNED: readonly (readonly [seed: number, steps: number, found: string])[]
   [1336778051, 30_000, 'a second backward clock step omits no due time after retention has deleted runs'],
   [952556182, 30_000, 'a preclaim that was lost after its due time is not due again after a clock correction'],
   [7, 30_000, 'a worker’s run starts although the number of queues is at its limit'],
+  [4, 30_000, 'a node whose directory was rolled back reports no absence from the time of the copy'],
 ];
 
 for (const [seed, steps, found] of PINNED)
