@@ -10,16 +10,18 @@ test('the forecast drops a run soon after it has been delivered', async (t) => {
   t.after(() => sink.close());
   await withNode(async (node) => {
     const callback = { url: sink.url, method: 'POST', headers: {}, body: null } as const;
-    const inTwoMinutes = new Date(clock.nowMs() + 120_000).toISOString();
-    await createTaskOn(node, { schedule: inTwoMinutes, callback });
+    const dueMs = clock.nowMs() + 120_000;
+    await createTaskOn(node, { schedule: new Date(dueMs).toISOString(), callback });
     const forecast = async (): Promise<number> => {
       const read = await node.read('forecast');
       assert.ok(read.ok);
       return read.value.minutes.reduce((sum, runs) => sum + runs, 0);
     };
-    clock.pass(119_000);
+    clock.pass(dueMs - 5_000 - clock.nowMs());
+    const readAtMs = clock.monotonicMs();
     assert.equal(await forecast(), 1);
-    clock.pass(5_000);
+    // A forecast is cached for twenty times as long as it took, which can be longer on a busy machine.
+    clock.pass(Math.max(5_000, 20 * (clock.monotonicMs() - readAtMs)));
     await until(
       () => sink.received.length === 1,
       () => 'nothing was sent',
