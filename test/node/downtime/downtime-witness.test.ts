@@ -35,3 +35,20 @@ test('if the quorum lacks only a former instance, only the other nodes report it
   assert.deepEqual(listUnheard('n2/new', ['n1/a'], voters), []);
   assert.deepEqual(listUnheard('n1/a', ['n2/new'], voters), [['n2']]);
 });
+
+test('a fenced process leaves no absence to its successor, not even one that is still open', () => {
+  let nowMs = 0;
+  let saved = null;
+  const witness = new DowntimeWitness({
+    identity: { nodeId: 'n1' },
+    core: { self: 'n1/a', voters: REPLACEMENT },
+    leadership: { leader: null },
+    transport: { connectionProblem: () => 'disconnected' },
+    clock: { monotonicMs: () => nowMs, ownMs: () => nowMs, nowMs: () => nowMs },
+    store: { restored: null, save: (presence) => (saved = presence) },
+  });
+  for (; nowMs <= 12_000; nowMs += 100) witness.afterTurn();
+  assert.partialDeepStrictEqual(saved.absences, [{ cause: 'no_nats' }]);
+  witness.onFenced();
+  assert.deepEqual(saved.absences, []);
+});
