@@ -40,7 +40,7 @@ const PROCESSES = countProcesses(availableParallelism());
 const PROGRESS_INTERVAL_MS = 15_000;
 /** The timeout of all files of one process together. */
 const PROCESS_MS_MAX = 3_600_000;
-/** At a low priority beside the other checks of a release, the thorough suite takes almost an hour on two cores. */
+/** At a low priority beside the other checks of a release, the thorough suite takes over an hour on two cores. */
 const THOROUGH_PROCESS_MS_MAX = 3 * PROCESS_MS_MAX;
 /** The simulators allocate much short-lived data. Collecting it less often saves about a sixth of their CPU time. */
 const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';

@@ -4,12 +4,13 @@ import { appendFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { after, before, describe } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { isThorough } from '../support/thorough.ts';
 import { formatDuration } from './durations.ts';
 import type { Shard } from './shards.ts';
 import { recordStep } from './slow-files.ts';
 
-/** The timeout of one test file. It only ends a hang: at a low priority, a file can wait long for the CPU. */
-const TEST_FILE_MS_MAX = 3_000_000;
+/** The timeout of one test file. It only ends a hang: beside the other checks of a release, the laws take over an hour. */
+const TEST_FILE_MS_MAX = (isThorough ? 3 : 1) * 3_000_000;
 /** How long a process may keep running after its last test. */
 const EXIT_GRACE_MS = 20_000;
 
