@@ -27,6 +27,7 @@ const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
 /** The title of a failed test, and the first lines of its error. */
 const FAILED_TEST = /^✖ .+(?:\n {2}.+){1,8}/gm;
 const REPEATED_FAILURES_MAX = 3;
+const REPEATED_CHARS_MAX = 600;
 
 const last = readRunRecord(RECORD);
 const flags = parseVerifyFlags(process.argv.slice(2), listChecks({ seed: 0, failedBefore: [] }), last);
@@ -95,7 +96,7 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
     ...(notRun.length > 0 ? [`${notRun.length} did not run`] : []),
   ];
   // A CI service may show only the end of a long output.
-  for (const failure of failedTests.slice(0, REPEATED_FAILURES_MAX)) console.log(failure);
+  for (const failure of failedTests.slice(0, REPEATED_FAILURES_MAX)) console.log(failure.slice(0, REPEATED_CHARS_MAX));
   console.log(`of ${checks.length} checks, ${parts.join('; ')} (${formatElapsed(startedAtMs)})`);
   if (seed !== 0) console.log(formatSeed(seed));
   console.log('to continue: npm run verify -- --failed');
