@@ -30,7 +30,7 @@ const formatServer = (url: string): string => `server ${new URL(url).host} max_f
 
 /**
  * With `max_fails=0`, nginx keeps sending requests to a failed node, so the workers have to handle the failures.
- * Each worker name, which ends in a number, has its own rotation. With a shared one, chance could send all heartbeats of
+ * Each worker name, which ends in a number, has its own rotation. With a shared one, chance would often send the heartbeats of
  * a lease to a frozen node. Bodies stay in memory, because a worker process that root starts cannot write to the directory.
  */
 const formatConfig = (port: number, nodeUrls: readonly string[], interceptorUrl: string): string => `
