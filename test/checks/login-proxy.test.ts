@@ -57,7 +57,7 @@ http {
   access_log access.log statuses;
   server {
     listen 127.0.0.1:${port}${isSecure ? ' ssl; ssl_certificate cert.pem; ssl_certificate_key key.pem' : ''};
-    if (-f ${directory}/302) { return 302 /login; }
+    if (-f ${directory}/302) { return 302 /login?from=$uri; }
     if (-f ${directory}/401) { return 401; }
     ${location.replace('/etc/nginx', directory)}
   }
@@ -220,6 +220,7 @@ for (const status of ['302', '401']) {
     await page.getByRole('button', { name: 'Save the changes' }).click();
     for (const tab of [page, debug]) await tab.getByText('Reload this page to sign in again').first().waitFor();
     assert.equal(await page.getByLabel('Name', { exact: true }).inputValue(), 'unsaved');
-    assert.doesNotMatch(readAccessLog(), /\/login/);
+    // The browser follows the redirect of a script that is still loading, but no API request may.
+    assert.doesNotMatch(readAccessLog(), /\/login\?from=\/scheduler\/(?!assets\/)/);
   });
 }
