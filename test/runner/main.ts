@@ -42,6 +42,9 @@ const PROGRESS_INTERVAL_MS = 15_000;
 const PROCESS_MS_MAX = 3_600_000;
 /** At a low priority beside the other checks of a release, the thorough suite takes over an hour on two cores. */
 const THOROUGH_PROCESS_MS_MAX = 3 * PROCESS_MS_MAX;
+/** The timeout of one file. It only ends a hang: at a low priority, a file can wait long for the CPU. */
+const FILE_MS_MAX = 3_000_000;
+const THOROUGH_FILE_MS_MAX = 3 * FILE_MS_MAX;
 /** The simulators allocate much short-lived data. Collecting it less often saves about a sixth of their CPU time. */
 const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';
 /** A file declares randomized tests itself, or through a contract suite. */
@@ -196,12 +199,13 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   const journal = join(paths.shards, 'running.txt');
   const passedList = join(paths.shards, 'passed.txt');
   const durations = readDurations(paths.durations);
+  const fileMsMax = run.suite === 'thorough' ? THOROUGH_FILE_MS_MAX : FILE_MS_MAX;
   const shardFiles = planShards(files, durations, PROCESSES).map((shard, at) => {
     const path = join(paths.shards, `shard-${at + 1}.test.mjs`);
     const [module, ...args] = [import.meta.resolve('./shard-process.ts'), shard, measured, journal].map((one) =>
       JSON.stringify(one),
     );
-    writeFileSync(path, `import { runShard } from ${module};\nrunShard(${args.join(', ')});\n`);
+    writeFileSync(path, `import { runShard } from ${module};\nrunShard(${args.join(', ')}, ${fileMsMax});\n`);
     return path;
   });
   // Node's runner holds back the results of a process until the processes before it have ended.

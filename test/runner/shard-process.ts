@@ -4,18 +4,15 @@ import { appendFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { after, before, describe } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { isThorough } from '../support/thorough.ts';
 import { formatDuration } from './durations.ts';
 import type { Shard } from './shards.ts';
 import { recordStep } from './slow-files.ts';
 
-/** The timeout of one test file. It only ends a hang: beside the other checks of a release, the laws take over an hour. */
-const TEST_FILE_MS_MAX = (isThorough ? 3 : 1) * 3_000_000;
 /** How long a process may keep running after its last test. */
 const EXIT_GRACE_MS = 20_000;
 
 /** Declares each file as a suite, so that its hooks apply only to its own tests. Appends its duration to a file. */
-export function runShard(files: Shard, durationsPath: string, journal: string): void {
+export function runShard(files: Shard, durationsPath: string, journal: string, fileMsMax: number): void {
   let hasFinished = false;
   let lastStartWithoutTimers = files[0];
   after(() => {
@@ -30,7 +27,7 @@ export function runShard(files: Shard, durationsPath: string, journal: string): 
   // context of the first one, and so declare their tests in its suite.
   let previousLoad: Promise<unknown> = Promise.resolve();
   for (const file of files)
-    void describe(file, { timeout: TEST_FILE_MS_MAX }, async () => {
+    void describe(file, { timeout: fileMsMax }, async () => {
       recordDuration(file, durationsPath);
       before(() => {
         recordStep(journal, 'start', file);
