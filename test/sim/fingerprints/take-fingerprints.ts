@@ -1,9 +1,14 @@
-import { execFile } from 'node:child_process';
+import { type ExecException, execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 
 export const PRINT_PROGRAM = 'test/sim/fingerprints/print-process.ts';
-/** A broken scheduler can loop without ever advancing the simulated time. */
-const RUN_MS_MAX = 900_000;
+/**
+ * A broken scheduler can loop without ever advancing the simulated time. The limit is on CPU time, because a process of
+ * low priority can wait for the CPU much longer than it runs.
+ */
+const CPU_SECONDS_MAX = 900;
+/** Runs a command until it has used `$0` seconds of CPU time. It then receives SIGXCPU (setrlimit(2), RLIMIT_CPU). */
+const LIMITED_SCRIPT = 'ulimit -c 0 && ulimit -S -t "$0" && exec "$@"';
 
 export interface FingerprintLine {
   readonly name: string;
@@ -13,14 +18,16 @@ export interface FingerprintLine {
 }
 
 /** Runs the simulations of the source tree in `root`, in a process of their own. */
-export async function takeFingerprints(root: string, filter = ''): Promise<readonly FingerprintLine[]> {
-  const { stdout } = await promisify(execFile)(process.execPath, [PRINT_PROGRAM, filter], {
-    cwd: root,
-    timeout: RUN_MS_MAX,
-  }).catch((error: Error & { killed: boolean; stdout: string }) => {
-    if (!error.killed) throw error;
+export async function takeFingerprints(
+  root: string,
+  filter = '',
+  cpuSecondsMax = CPU_SECONDS_MAX,
+): Promise<readonly FingerprintLine[]> {
+  const args = ['-c', LIMITED_SCRIPT, String(cpuSecondsMax), process.execPath, PRINT_PROGRAM, filter];
+  const { stdout } = await promisify(execFile)('sh', args, { cwd: root }).catch((error: ExecException) => {
+    if (error.signal !== 'SIGXCPU') throw error;
     throw new Error(
-      `a simulation in ${root} hangs. Only these ended in ${RUN_MS_MAX / 60_000} minutes:\n${error.stdout}`,
+      `a simulation in ${root} hangs. Only these ended within ${cpuSecondsMax} s of CPU time:\n${error.stdout}`,
     );
   });
   const lines = stdout.split('\n').filter((line) => line !== '');
