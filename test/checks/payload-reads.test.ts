@@ -12,8 +12,8 @@ import { pollUntilAnswered, takeJob } from '../harness/poll-client.ts';
 import { waitFor } from '../harness/wait.ts';
 
 /**
- * Limits the bytes that a node's process reads for large jobs. It belongs to the check `counts`. The payloads of the
- * running jobs alone have 35 MB, which exceeds the node's caches, so repeating a request does not hide a read.
+ * Limits the bytes that a node's process reads for large jobs. The payloads of the running jobs alone have 35 MB,
+ * which exceeds the node's caches, so repeating a request does not hide a read.
  */
 const READ_BYTES_MAX = 3_000_000;
 const PAYLOAD = `€${'x'.repeat(740_000)}`;
