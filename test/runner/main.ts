@@ -120,7 +120,7 @@ async function main(args: readonly string[]): Promise<number> {
   const stillUnpassed = slow.filter((file) => last?.unpassed.includes(file));
   const run = { suite, seed: seed.value, hasCoverage, runnerFlags, stillUnpassed };
   // Files that are selected explicitly run separately, without sharding.
-  const code = await (patterns.length > 0 ? runTests(run, PROCESSES, files) : runInShards(run, files, isRecording));
+  const code = await (patterns.length > 0 ? runTests(run, files) : runInShards(run, files, isRecording));
   if (code !== 0 && seed.value !== 0) localMachine.print(formatSeed(seed.value));
   if (leftOutCount > 0) console.log(formatLeftOut(leftOutCount));
   if (slow.length > 0) console.log(formatSlowLeftOut(slow.length));
@@ -215,7 +215,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   ).unref();
   reportSlowFiles(() => readRunningFiles(journal));
   // A run that omits tests proves nothing about their files.
-  if (run.runnerFlags.length > 0) return runTests(run, shardFiles.length, shardFiles);
+  if (run.runnerFlags.length > 0) return runTests(run, shardFiles);
 
   const record = (unpassed: readonly string[]): void =>
     writeRunRecord(paths.record, { seed: run.seed, unpassed: [...unpassed, ...run.stillUnpassed] });
@@ -227,7 +227,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
     `--test-reporter=${import.meta.resolve('./passed-files-reporter.ts')}`,
     `--test-reporter-destination=${passedList}`,
   ];
-  const code = await runTests({ ...run, runnerFlags }, shardFiles.length, shardFiles);
+  const code = await runTests({ ...run, runnerFlags }, shardFiles);
   const passed = existsSync(passedList) ? readFileSync(passedList, 'utf8').split('\n') : [];
   const failed = files.filter((file) => !passed.includes(file));
   if (code !== 0 && failed.length > 0)
@@ -241,12 +241,12 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   return code;
 }
 
-function runTests(run: TestRun, concurrency: number, files: readonly string[]): Promise<number> {
+function runTests(run: TestRun, files: readonly string[]): Promise<number> {
   const args = [
     YOUNG_GENERATION_FLAG,
     '--test',
     ...(run.runnerFlags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : [QUIET_REPORTER_FLAG]),
-    `--test-concurrency=${concurrency}`,
+    `--test-concurrency=${PROCESSES}`,
     `--test-timeout=${run.suite === 'thorough' ? THOROUGH_PROCESS_MS_MAX : PROCESS_MS_MAX}`,
     ...(run.suite === 'thorough' ? ['--test-only'] : []),
     ...(run.hasCoverage ? COVERAGE_FLAGS : []),

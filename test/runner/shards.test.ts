@@ -17,6 +17,11 @@ test('every file is in one shard, and two cores get three shards that are balanc
   ]);
 });
 
+test('much work is split into further rounds of shards, so that no process runs for long', () => {
+  const durations = new Map([...'abcdef'].map((file) => [file, 300]));
+  assert.deepEqual(planShards([...'abcdef'], durations, 2), [['a'], ['b'], ['c'], ['d'], ['e'], ['f']]);
+});
+
 test('no file of `npm test` needs a system program, and every folder of tests has such a file', () => {
   const files = listProjectFiles('test/').filter((path) => path.endsWith('.test.ts') && !isCheck(path));
   const quick = files.filter((path) => !isInFullTier(path));

@@ -7,14 +7,21 @@ export type Shard = readonly string[];
 const PROCESSES_MAX = 6;
 /** The assumed duration of a file that is too new or too quick to be recorded. */
 const UNRECORDED_SECONDS = 0.2;
+/**
+ * Node's runner keeps the hooks of a finished test, and with them its nodes and buffers. In a longer shard, the heap
+ * grows past a gigabyte, and each full garbage collection takes seconds.
+ */
+const SHARD_SECONDS_MAX = 400;
 
 /** One extra process uses the time in which the others wait. More would starve the nodes that the tests start. */
 export const countProcesses = (cores: number): number => Math.min(cores + 1, PROCESSES_MAX);
 
-/** Gives each file, longest first, to the process that has the least work so far. */
+/** Gives each file, longest first, to the shard that has the least work so far. `processes` shards run at a time. */
 export function planShards(files: readonly string[], durations: Durations, processes: number): readonly Shard[] {
-  const shards = Array.from({ length: processes }, () => ({ seconds: 0, files: [] as string[] }));
   const secondsOf = (file: string): number => durations.get(file) ?? UNRECORDED_SECONDS;
+  const seconds = files.reduce((sum, file) => sum + secondsOf(file), 0);
+  const rounds = Math.ceil(seconds / (processes * SHARD_SECONDS_MAX));
+  const shards = Array.from({ length: rounds * processes }, () => ({ seconds: 0, files: [] as string[] }));
   for (const file of files.toSorted((a, b) => secondsOf(b) - secondsOf(a))) {
     const shard = shards.reduce((least, one) => (one.seconds < least.seconds ? one : least));
     shard.seconds += secondsOf(file);
