@@ -1,6 +1,7 @@
 import { execFile } from 'node:child_process';
 import { commandLine } from '../../src/cli/launch/build.mjs';
 import { ROOT } from '../support/project-files.ts';
+import { COMPILE_CACHE_DIR } from './node-process.ts';
 
 export interface CommandResult {
   /** The exit code, or null if a signal terminated the process. */
@@ -19,7 +20,7 @@ export const runXcron = (
     const child = execFile(
       process.execPath,
       [program, ...args],
-      { env: { PATH: process.env.PATH ?? '', ...environment } },
+      { env: { PATH: process.env.PATH ?? '', NODE_COMPILE_CACHE: COMPILE_CACHE_DIR, ...environment } },
       (_, out, err) => done({ code: child.exitCode, output: `${out}${err}` }),
     );
   });

@@ -1,6 +1,9 @@
 export type Freeze = <T>(value: T) => T;
 
-/** Versions of an entity share most of their objects. `Object.isFrozen` would also skip a shallowly frozen one. */
+/**
+ * Versions of an entity share most of their objects. `Object.isFrozen` would also skip a shallowly frozen one. An object
+ * is added only if it was frozen before the visit, because most are visited once, and a large WeakSet is slow.
+ */
 const deeplyFrozen = new WeakSet<object>();
 
 /**
@@ -11,13 +14,15 @@ const deeplyFrozen = new WeakSet<object>();
  * object (`isFrozen` in its src/core/finalize.ts).
  */
 export function deepFreeze<T>(value: T): T {
-  if (typeof value !== 'object' || value === null || deeplyFrozen.has(value)) return value;
+  if (typeof value !== 'object' || value === null) return value;
+  const wasFrozen = Object.isFrozen(value);
+  if (wasFrozen && deeplyFrozen.has(value)) return value;
   const prototype = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== Array.prototype && prototype !== null)
     throw new TypeError(`Cannot freeze a ${value.constructor.name}: events and entities must be plain data`);
   for (const child of Object.values(value)) deepFreeze(child);
-  deeplyFrozen.add(Object.freeze(value));
-  return value;
+  if (wasFrozen) deeplyFrozen.add(value);
+  return Object.freeze(value);
 }
 
 /** Whether an error message is V8's for a write to a frozen object, or that of `deepFreeze`. */
