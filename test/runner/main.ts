@@ -38,7 +38,7 @@ const VALUED_RUNNER_FLAG = /^--test-(?:(?:name|skip)-pattern|timeout|concurrency
 const QUIET_REPORTER_FLAG = `--test-reporter=${import.meta.resolve('./quiet-reporter.ts')}`;
 const PROCESSES = countProcesses(availableParallelism());
 const PROGRESS_INTERVAL_MS = 15_000;
-/** The timeout of all files of one process together. */
+/** The default timeout of a test, which Node's runner passes to each process. */
 const PROCESS_MS_MAX = 3_600_000;
 /** At a low priority beside the other checks of a release, the thorough suite takes over an hour on two cores. */
 const THOROUGH_PROCESS_MS_MAX = 3 * PROCESS_MS_MAX;
