@@ -38,12 +38,9 @@ const VALUED_RUNNER_FLAG = /^--test-(?:(?:name|skip)-pattern|timeout|concurrency
 const QUIET_REPORTER_FLAG = `--test-reporter=${import.meta.resolve('./quiet-reporter.ts')}`;
 const PROCESSES = countProcesses(availableParallelism());
 const PROGRESS_INTERVAL_MS = 15_000;
-/** The default timeout of a test, which Node's runner passes to each process. */
-const PROCESS_MS_MAX = 3_600_000;
-/** At a low priority beside the other checks of a release, the thorough suite takes over an hour on two cores. */
-const THOROUGH_PROCESS_MS_MAX = 3 * PROCESS_MS_MAX;
-/** The timeout of one file. It only ends a hang: at a low priority, a file can wait long for the CPU. */
+/** The timeout of a file and of each of its tests. It only ends a hang. */
 const FILE_MS_MAX = 3_000_000;
+/** At a low priority beside the other checks of a release, a thorough file can take over an hour on two cores. */
 const THOROUGH_FILE_MS_MAX = 3 * FILE_MS_MAX;
 /** The simulators allocate much short-lived data. Collecting it less often saves about a sixth of their CPU time. */
 const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';
@@ -181,6 +178,10 @@ function formatSlowLeftOut(count: number): string {
   return `--fast left out ${count} ${count === 1 ? 'file' : 'files'} of ${SLOW_FILE_SECONDS} s or more`;
 }
 
+function timeoutMsOf(suite: Suite): number {
+  return suite === 'thorough' ? THOROUGH_FILE_MS_MAX : FILE_MS_MAX;
+}
+
 /** Each suite has its own files, because `npm run verify` runs several. */
 function pathsOf(suite: Suite) {
   const name = `${suite}-tests`;
@@ -199,7 +200,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   const journal = join(paths.shards, 'running.txt');
   const passedList = join(paths.shards, 'passed.txt');
   const durations = readDurations(paths.durations);
-  const fileMsMax = run.suite === 'thorough' ? THOROUGH_FILE_MS_MAX : FILE_MS_MAX;
+  const fileMsMax = timeoutMsOf(run.suite);
   const shardFiles = planShards(files, durations, PROCESSES).map((shard, at) => {
     const path = join(paths.shards, `shard-${at + 1}.test.mjs`);
     const [module, ...args] = [import.meta.resolve('./shard-process.ts'), shard, measured, journal].map((one) =>
@@ -247,7 +248,7 @@ function runTests(run: TestRun, files: readonly string[]): Promise<number> {
     '--test',
     ...(run.runnerFlags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : [QUIET_REPORTER_FLAG]),
     `--test-concurrency=${PROCESSES}`,
-    `--test-timeout=${run.suite === 'thorough' ? THOROUGH_PROCESS_MS_MAX : PROCESS_MS_MAX}`,
+    `--test-timeout=${timeoutMsOf(run.suite)}`,
     ...(run.suite === 'thorough' ? ['--test-only'] : []),
     ...(run.hasCoverage ? COVERAGE_FLAGS : []),
     ...run.runnerFlags,
