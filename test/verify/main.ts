@@ -24,10 +24,10 @@ const RECORD = join(OUTPUT_DIR, 'record.json');
 const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
 /** The same in the output of `npm run faults`. */
 const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
-/** The title of a failed test, and the first lines of its error. */
-const FAILED_TEST = /^✖ .+(?:\n {2}.+){1,8}/gm;
+/** The title of a failed test, and the first lines of its error. In an assertion, a blank line precedes the difference. */
+const FAILED_TEST = /^✖ .+(?:\n {2}.*){1,20}/gm;
 const REPEATED_FAILURES_MAX = 3;
-const REPEATED_CHARS_MAX = 600;
+const REPEATED_CHARS_MAX = 900;
 
 const last = readRunRecord(RECORD);
 const flags = parseVerifyFlags(process.argv.slice(2), listChecks({ seed: 0, failedBefore: [] }), last);
