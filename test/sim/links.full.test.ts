@@ -42,10 +42,10 @@ test('U11 to U14: trials and backfills are stopped, blocked and replaced, and a 
   await assertLinksMeet(2016, [
     'cancelledTrialRuns',
     'blockedRepetitions',
-    'withdrawnRepetitions',
     'deadLettersAfterStop',
     'replacedBackfillRuns',
     'keptIds',
     'keptRepetitionIds',
   ]);
+  await assertLinksMeet(2072, ['withdrawnRepetitions']);
 });
