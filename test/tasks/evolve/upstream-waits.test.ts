@@ -1,7 +1,8 @@
 /** An entry of version 19 must give every member the state that 0.10.0 reaches. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Scenario, START_MS } from '../scenario.ts';
+import { effectiveOverlap } from '../../../src/tasks/upstream/upstream.ts';
+import { responseOutcome, Scenario, START_MS } from '../scenario.ts';
 
 const DUE_AT_MS = START_MS + 60_000;
 
@@ -31,3 +32,26 @@ for (const version of [19, 20])
     applyEvent(given, { type: 'ExecutionRevived', run: 1 });
     assert.equal(given.run(1).nextAttemptAtMs, version === 19 ? null : START_MS);
   });
+
+for (const [kind, request] of [
+  ['trial', {}],
+  ['backfill', { backfill: { sinceMs: START_MS, scheduledAtMs: START_MS, left: [] } }],
+] as const)
+  for (const [version, overlap] of [
+    [19, 'skip'],
+    [20, 'queue'],
+  ] as const)
+    test(`in an entry of version ${version}, a ${kind} that is retried after a later trial has overlap ${overlap}`, () => {
+      const given = new Scenario().create({ overlap: 'skip' });
+      given.version = version;
+      for (const [run, fields] of [
+        [1, request],
+        [2, {}],
+      ] as const) {
+        applyEvent(given, { type: 'ExecutionRequested', run, executionId: `run-${run}`, chain: [], ...fields });
+        given.claimAttempt(run);
+        given.outcome(run, responseOutcome(400));
+      }
+      applyEvent(given, { type: 'ExecutionRevived', run: 1 });
+      assert.deepEqual([given.task.openRuns, effectiveOverlap(given.task)], [[1], overlap]);
+    });
