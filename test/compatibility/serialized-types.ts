@@ -19,7 +19,7 @@ import type { FrameOrigin } from '../../src/transport/batch-codec.ts';
 
 /**
  * Every type that reaches a disk or another node through `JSON.stringify`. The property names of these types are the
- * format. `formats.test.ts` pins them, so add a type here when it becomes stored or sent.
+ * format. `formats.full.test.ts` pins them, so add a type here when it becomes stored or sent.
  */
 export interface SerializedTypes {
   readonly row: {

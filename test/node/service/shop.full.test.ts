@@ -10,7 +10,7 @@ import { serveCluster } from '../../harness/served-cluster.ts';
  * at the most recently requested time and with the latest text.
  *
  * A year with 20,000 reminders and 300 startups takes minutes:
- *   `SHOP_REMINDERS=20000 SHOP_STARTS=300 SHOP_DAYS=365 npx node --test test/node/service/shop.test.ts`
+ *   `SHOP_REMINDERS=20000 SHOP_STARTS=300 SHOP_DAYS=365 npx node --test test/node/service/shop.full.test.ts`
  */
 const { SHOP_REMINDERS = '150', SHOP_STARTS = '12', SHOP_DAYS = '12', SHOP_SEED = '3' } = process.env;
 
