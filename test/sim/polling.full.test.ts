@@ -23,7 +23,7 @@ async function assertSeedPasses(seed: number): Promise<Readonly<Record<string, n
 
 for (const seed of PINNED)
   test(`polling workers, pinned seed ${seed}`, async () => void (await assertSeedPasses(seed)));
-for (const seed of seedsOfSuite(4, 12))
+for (const seed of seedsOfSuite(2, 12))
   randomizedTest(`polling workers, seed ${seed}`, async () => void (await assertSeedPasses(seed)));
 
 test('Q13: groups keep their limits and finish, under retries, snoozes, lost workers and elections', async () => {

@@ -7,7 +7,7 @@ import { isThorough } from './thorough.ts';
 let runningTests = 0;
 
 fc.configureGlobal({
-  // The thorough run has its own seed, so that it does not repeat the cases of `npm test`.
+  // The thorough run has its own seed, so that it does not repeat the cases of the tiers.
   seed: SEED_OFFSET + (isThorough ? 2 : 1),
   ...(isThorough ? { numRuns: 1_000 } : {}),
 });
@@ -30,8 +30,11 @@ export const randomizedTest: DeclareTest = (title, run) =>
     }
   });
 
-/** Declares a test that is too slow for `npm test`. Only the `properties` check runs it. */
+/** Declares a test that is too slow for its tier. Only the `properties` check runs it. */
 export const thoroughTest: DeclareTest = isThorough ? randomizedTest : () => undefined;
+
+/** Declares a row of a slow matrix. The tier has one row for each mechanism, and the `properties` check the others. */
+export const matrixTest = (isInTier: boolean): DeclareTest => (isInTier ? test : thoroughTest);
 
 /** Divides the first `total` seeds: the file's tier runs `inTier` of them, and the `properties` check the others. */
 export const seedsOfSuite = (inTier: number, total: number): readonly number[] =>

@@ -8,7 +8,7 @@ import { drawScenario } from './partial-failure-scenarios.ts';
 import { simulateAll } from './partial-failure-simulation.ts';
 
 /** `FAILURES=500` sets the number of seeds; `FAILURES=37-37` repeats one. */
-const SEEDS = seedsFromEnvironment('FAILURES', seedsOfSuite(9, 60));
+const SEEDS = seedsFromEnvironment('FAILURES', seedsOfSuite(4, 60));
 
 for (const seed of SEEDS)
   randomizedTest(

@@ -6,7 +6,7 @@ import { runRandomScenario } from './random-scenarios.ts';
 import { findViolations } from './scenario-checker.ts';
 
 /** `LIVES=500` sets the number of seeds; `LIVES=37-37` repeats one. */
-const SEEDS = seedsFromEnvironment('LIVES', seedsOfSuite(12, 200));
+const SEEDS = seedsFromEnvironment('LIVES', seedsOfSuite(6, 200));
 
 randomizedTest(
   'the scheduler keeps its documented guarantees under random outages, task changes and failovers',

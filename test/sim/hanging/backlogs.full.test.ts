@@ -3,8 +3,7 @@ import { test } from 'node:test';
 import { measureBacklog } from './backlogs.ts';
 import { testBacklogs } from './matrix-tests.ts';
 
-// The check `host-matrix` has the rows with three nodes.
-testBacklogs(({ voters }) => voters === undefined);
+testBacklogs(({ isVariation = false }) => !isVariation);
 
 test('a batch that passes its window for over an hour causes no backlog alert', async () => {
   const url = 'http://alerts.test/hook';

@@ -5,6 +5,8 @@ import { dailyAt, type SendingCluster } from './sending-cluster.ts';
 
 export interface PinnedBacklog extends Backlog {
   readonly pins: Partial<BacklogFigures>;
+  /** Another row has the same mechanism, so the full tier leaves this one to the check `host-matrix`. */
+  readonly isVariation?: true;
 }
 
 const DAILY = dailyAt(BACKLOG_START_S);
@@ -28,6 +30,7 @@ export const COLLAPSES: readonly PinnedBacklog[] = [
   { title: 'the host stalls', ...SMALL_HOST, stall: [0, 90], pins: { repeated: 0, delayS: 1_204 } },
   {
     title: 'the host stalls behind a proxy',
+    isVariation: true,
     ...SMALL_HOST,
     stall: [0, 90],
     proxyS: 60,
@@ -36,6 +39,7 @@ export const COLLAPSES: readonly PinnedBacklog[] = [
   { title: 'the node restarts', ...SMALL_HOST, steps: [[20, crash]], pins: { repeated: 60, delayS: 1_185 } },
   {
     title: 'the leader is killed',
+    isVariation: true,
     ...SMALL_HOST,
     voters: 3,
     steps: [[20, crash]],
@@ -44,6 +48,7 @@ export const COLLAPSES: readonly PinnedBacklog[] = [
   { title: 'a short timeout needs renewals', ...SHORT_TIMEOUT, pins: { repeated: 365, delayS: 1_671 } },
   {
     title: 'the leader is killed after renewals',
+    isVariation: true,
     ...SHORT_TIMEOUT,
     voters: 3,
     steps: [[800, crash]],
@@ -66,6 +71,7 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
   },
   {
     title: 'retries after a 500, while a hanging task arrives each minute',
+    isVariation: true,
     groups: [hanging(120, { intervalS: 60 }), { tasks: 6, atS: 3_600, intervalS: 600, firstRequest: 'fails' }],
     pins: { delayS: 1 },
   },
@@ -89,7 +95,7 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
   },
   // The delay depends on which tasks hang. Of seven seeds, the best needs 305 seconds, and seed 2 is the worst.
   { title: 'half of a batch hangs after an outage', ...HALF_HANGS, seed: 6, pins: { delayS: 1_022 } },
-  { title: 'another half of that batch hangs', ...HALF_HANGS, seed: 2, pins: { delayS: 1_262 } },
+  { title: 'another half of that batch hangs', isVariation: true, ...HALF_HANGS, seed: 2, pins: { delayS: 1_262 } },
   {
     title: 'target retry after a fix, beside hanging tasks',
     groups: [hanging(100), { tasks: 10, atS: 20, hangUntilS: 280, firstRequest: 'lost', ...TIMEOUT_30S }],
@@ -98,6 +104,7 @@ export const HEALTHY_RUNS: readonly PinnedBacklog[] = [
   },
   {
     title: 'long daily tasks after an outage',
+    isVariation: true,
     silence: [0, 900],
     groups: [{ tasks: 300, cron: DAILY, workS: [120, 300] }],
     pins: { delayS: 2_488 },

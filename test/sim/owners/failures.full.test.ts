@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createRandom } from '../../../src/sim/random.ts';
-import { randomizedTest, seedsOfSuite } from '../../support/randomized.ts';
+import { thoroughTest } from '../../support/randomized.ts';
+import { firstSeeds } from '../../support/seeds.ts';
 import { type FailingTask, simulateFailures } from './simulate-failures.ts';
 
 const OVERLAPS = ['allow', 'skip', 'queue', 'replace'];
@@ -17,7 +18,7 @@ test('a failing task alerts once, with every period, overlap and outcome', async
   assert.deepEqual(await simulateFailures({ ...ONE_NODE, tasks: SCHEDULES.flatMap(combine) }), []);
 });
 
-test('a task that fails every five seconds alerts once, with every overlap and outcome', async () => {
+thoroughTest('a task that fails every five seconds alerts once, with every overlap and outcome', async () => {
   assert.deepEqual(await simulateFailures({ ...ONE_NODE, minutes: 65, tasks: combine('*/5 * * * * *') }), []);
 });
 
@@ -33,8 +34,8 @@ test('a hanging task alerts on time although overlap skips some of its runs and 
   assert.deepEqual(await simulateFailures(scenario), []);
 });
 
-randomizedTest('random failing tasks alert once across leader changes', async () => {
-  for (const seed of seedsOfSuite(1, 3)) {
+thoroughTest('random failing tasks alert once across leader changes', async () => {
+  for (const seed of firstSeeds(3)) {
     const random = createRandom(seed, 'failures');
     const tasks = Array.from({ length: 24 }, () => ({
       outcome: random.pick([...OUTCOMES, 502] as const),

@@ -8,23 +8,28 @@ const SECRET = `\${secret:crm}`;
 const DAILY = { schedule: '@daily', callback: { url } };
 const PATH = '/v1/tasks/key:k';
 
+/** Building a server costs far more than a write. So the cases share one, and each write has a key of its own. */
+const server = createTestServer();
+let writes = 0;
+
 /** Returns the response of each route that can give a task these fields. */
 async function writeEverywhere(fields: object): Promise<readonly string[]> {
   const task = { ...DAILY, ...fields };
   const texts: string[] = [];
-  for (const [method, path, json, exists] of [
-    ['POST', '/v1/tasks', task, false],
-    ['POST', '/xcron/createTask', { ...task, schedule: undefined, type: 1, format: task.schedule }, false],
-    ['POST', '/v1/tasks/bulk', { tasks: [task] }, false],
-    ['POST', '/v1/tasks/bulk', { tasks: [{ ...task, key: 'k' }] }, true],
-    ['POST', '/v1/tasks/bulk', { tasks: [{ ...task, key: 'k' }], dry_run: true }, true],
-    ['PUT', PATH, task, false],
-    ['PUT', PATH, task, true],
-    ['PATCH', PATH, task, true],
+  for (const [exists, write] of [
+    [false, () => ['POST', '/v1/tasks', task]],
+    [false, () => ['POST', '/xcron/createTask', { ...task, schedule: undefined, type: 1, format: task.schedule }]],
+    [false, () => ['POST', '/v1/tasks/bulk', { tasks: [task] }]],
+    [true, (key) => ['POST', '/v1/tasks/bulk', { tasks: [{ ...task, key }] }]],
+    [true, (key) => ['POST', '/v1/tasks/bulk', { tasks: [{ ...task, key }], dry_run: true }]],
+    [false, (key) => ['PUT', `/v1/tasks/key:${key}`, task]],
+    [true, (key) => ['PUT', `/v1/tasks/key:${key}`, task]],
+    [true, (key) => ['PATCH', `/v1/tasks/key:${key}`, task]],
   ] as const) {
-    const { inject } = createTestServer();
-    if (exists) await inject('PUT', PATH, { json: DAILY });
-    texts.push((await inject(method, path, { json })).text);
+    const key = `k${++writes}`;
+    if (exists) await server.inject('PUT', `/v1/tasks/key:${key}`, { json: DAILY });
+    const [method, path, json] = write(key);
+    texts.push((await server.inject(method, path, { json })).text);
   }
   return texts;
 }
@@ -81,7 +86,7 @@ test('the text of users and of shells is accepted', async () => {
   ])
     await assertAccepted(fields);
   const job = { ...DAILY, name: 'mail:send', callback: { url, body: { job: 'send', data: DATE + SECRET } } };
-  assert.equal((await createTestServer().inject('POST', '/v1/tasks', { json: job })).status, 201);
+  assert.equal((await server.inject('POST', '/v1/tasks', { json: job })).status, 201);
 });
 
 test('a stored placeholder can be written again, and its task edited, cancelled and restored', async () => {
