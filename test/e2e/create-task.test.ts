@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { verifyState } from '../../src/node/recovery/verify-state.ts';
 import { createTemporaryDirectory } from '../cli/cli-harness.ts';
 import { createTask, sendJson, YEARLY_TASK } from '../harness/client.ts';
 import { startNodeProcess } from '../harness/node-process.ts';
@@ -30,4 +31,27 @@ test('createTask on a node process', async (t) => {
       /returned 422: .*schedule_refused.*\nlog of http:.*"msg":"ready"/s,
     ),
   );
+});
+
+test('a task from createTask outlives a killed node, and the state can be rebuilt from the log', async (t) => {
+  const directory = createTemporaryDirectory(t);
+  // The target fails until the first node has ended, so only the second can complete the run, however slow the kill is.
+  let status = 500;
+  const sink = await openSink(() => ({ status, delayMs: 0 }));
+  t.after(() => sink.close());
+  const first = await startNodeProcess(directory);
+  t.after(() => first.kill('SIGKILL'));
+  const task = { type: 2, format: `${Math.ceil(Date.now() / 1_000)}`, callback: { url: sink.url, body: { order: 7 } } };
+  const { data } = await sendJson('POST', `${first.url}/xcron/createTask`, task);
+  await first.kill('SIGKILL');
+  status = 200;
+
+  const second = await startNodeProcess(directory);
+  t.after(() => second.kill('SIGKILL'));
+  const readState = async () => (await sendJson('GET', `${second.url}/v1/tasks/${data.task_id}`)).state;
+  await until(async () => (await readState()) === 'completed', second.output);
+  assert.partialDeepStrictEqual(sink.received.at(-1), { taskId: data.task_id, body: '{"order":7}' });
+  await second.kill('SIGTERM');
+  const rebuilt = await verifyState(directory, () => {});
+  assert.ok(rebuilt.kind === 'same' && rebuilt.entries > 0, JSON.stringify(rebuilt));
 });
