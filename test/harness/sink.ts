@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
@@ -36,6 +37,7 @@ export async function openSink(
     delayMs: 0,
   }),
   host = '127.0.0.1',
+  port = 0,
 ): Promise<Sink> {
   const all: ReceivedCallback[] = [];
   const taskIds = new Set<string>();
@@ -68,7 +70,7 @@ export async function openSink(
       else setTimeout(end, delayMs).unref();
     });
   });
-  await new Promise<void>((listening) => server.listen(0, host, listening));
+  await once(server.listen(port, host), 'listening');
   return {
     url: `http://${host}:${(server.address() as AddressInfo).port}`,
     received: all,

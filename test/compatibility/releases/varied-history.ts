@@ -1,28 +1,34 @@
 import assert from 'node:assert/strict';
-import type { TestContext } from 'node:test';
 import { TASK_HISTORY_RECORDS_MAX } from '../../../src/tasks/limits.ts';
+import { RELEASED_VERSIONS } from '../../checks/released/checkout.ts';
 import { type CallOptions, call } from '../../harness/call.ts';
 import { YEARLY_TASK } from '../../harness/client.ts';
 import { DISTANT_CRON } from '../../harness/schedules.ts';
-import { openSink } from '../../harness/sink.ts';
 import { until } from '../../harness/wait.ts';
+import type { Fixture, ReleasedNode } from './fixtures.ts';
 
 const EVERY_SECOND = '* * * * * *';
 const ACTIVE_FIELDS = { jitter: '1s', except: ['2099-12-24'], expect: { within: '1h' } };
 const DAY_MS = 86_400_000;
 const TIMEOUT_MS = 120_000;
 
+interface History {
+  readonly unfinishedIds: readonly string[];
+  /** A task that still runs every two seconds, with jitter and days off where they exist. */
+  readonly activeId: string;
+}
+
+export const VARIED_HISTORIES: readonly Fixture<History>[] = RELEASED_VERSIONS.map(({ commit }) => ({
+  name: `history-${commit}`,
+  commit,
+  write: writeVariedHistory,
+}));
+
 /**
  * Makes a node of any release write many kinds of events, above all those that have a rule in `old-entries/rules.ts`.
- * Each step needs the entry version in its condition. Resolves to the ids of the tasks that are not finished, and to
- * a function that waits for the next run of one that is still active, with jitter and days off where they exist.
+ * Each step needs the entry version in its condition.
  */
-export async function writeVariedHistory(t: TestContext, url: string, version: number) {
-  const sink = await openSink(({ path }) => ({
-    status: path === '/fail' ? 500 : 200,
-    delayMs: path === '/slow' ? 3_000 : 0,
-  }));
-  t.after(() => sink.close());
+async function writeVariedHistory({ url, entryVersion: version, target: sink }: ReleasedNode): Promise<History> {
   const request = async (method: CallOptions['method'], path: string, body: object = {}) => {
     const response = await call({ method, url: url + path, timeoutMs: TIMEOUT_MS, ...(method !== 'GET' && { body }) });
     assert.ok(response.kind === 'answered' && response.status < 300, `${path}: ${JSON.stringify(response)}`);
@@ -44,9 +50,11 @@ export async function writeVariedHistory(t: TestContext, url: string, version: n
     );
   // The earliest releases start at a lower level.
   await until(
-    async () =>
-      version < 8 ||
-      (await call({ method: 'PUT', url: `${url}/v1/tasks/key:first`, body: YEARLY_TASK })).status === 201,
+    async () => {
+      if (version < 8) return true;
+      const response = await call({ method: 'PUT', url: `${url}/v1/tasks/key:first`, body: YEARLY_TASK });
+      return response.kind === 'answered' && response.status === 201;
+    },
     () => 'the node does not accept a key',
     TIMEOUT_MS,
   );
@@ -89,9 +97,5 @@ export async function writeVariedHistory(t: TestContext, url: string, version: n
   for (const id of [healthy, failing]) await request('POST', `/v1/tasks/${id}/pause`);
   await request('POST', `/v1/tasks/${healthy}/resume`);
   await request('PATCH', `/v1/tasks/${healthy}`, { schedule: DISTANT_CRON });
-  const countRequests = (): number => sink.received.filter(({ taskId }) => taskId === active).length;
-  return {
-    taskIds: [healthy, failing, edited, active],
-    waitForNextRun: () => waitForRequests(active, countRequests() + 1),
-  };
+  return { unfinishedIds: [healthy, failing, edited, active], activeId: active };
 }
