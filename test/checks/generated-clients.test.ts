@@ -48,7 +48,7 @@ async function run(script: string, variables: NodeJS.ProcessEnv = {}): Promise<s
 }
 
 function readManualCommands(generator: string): string {
-  const blocks = extractCodeBlocks(readFileSync(join(ROOT, 'docs', 'http-api.md'), 'utf8'));
+  const blocks = extractCodeBlocks(readFileSync(join(ROOT, 'docs/http-api.md'), 'utf8'));
   const block = blocks.find(({ source }) => source.includes(generator));
   return block?.source ?? assert.fail(`the manual has no command for ${generator}`);
 }

@@ -15,7 +15,7 @@ import { GO_MISSING, hasGo } from './go.ts';
 
 /** Vets and tests the Go SDK, and runs the application of its page as a module outside the checkout. */
 const SDK = join(ROOT, 'clients', 'go');
-const PAGE = readFileSync(join(ROOT, 'docs', 'go-sdk.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/go-sdk.md'), 'utf8');
 const [, APPLICATION = ''] = /```go\n(.*?)```/s.exec(PAGE) ?? [];
 
 function createFolder(t: TestContext): string {

@@ -15,7 +15,7 @@ import { runDjangoGuide } from './django-guide.ts';
 import { hasVenv } from './python.ts';
 
 /** Lints the Python SDK, installs it outside the checkout as its guide says, and runs the guide's application. */
-const PAGE = readFileSync(join(ROOT, 'docs', 'python-sdk.md'), 'utf8');
+const PAGE = readFileSync(join(ROOT, 'docs/python-sdk.md'), 'utf8');
 const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const [installCommands = '', workCommand = ''] = extractCodeBlocks(PAGE).map(({ source }) => source.trim());
 const skip = !hasVenv && 'python3-venv is not installed';

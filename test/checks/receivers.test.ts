@@ -32,29 +32,29 @@ const TYPESCRIPT = {
   file: 'target.ts',
   command: [process.execPath, 'target.ts'],
 } as const;
-const SIGNED_TARGET = { ...TYPESCRIPT, page: 'security', marker: 'verifyCallback' };
-const LONG_JOB_TARGET = { ...TYPESCRIPT, page: 'http-callbacks', marker: 'xcron.report' };
-const TYPESCRIPT_WORKER = { ...TYPESCRIPT, page: 'workers', marker: 'received' };
+const SIGNED_TARGET = { ...TYPESCRIPT, page: 'docs/security.md', marker: 'verifyCallback' };
+const LONG_JOB_TARGET = { ...TYPESCRIPT, page: 'docs/http-callbacks.md', marker: 'xcron.report' };
+const TYPESCRIPT_WORKER = { ...TYPESCRIPT, page: 'docs/workers.md', marker: 'received' };
 const PYTHON_WORKER = {
   language: 'python',
   file: 'worker.py',
   command: ['python3', 'worker.py'],
-  page: 'python-sdk',
+  page: 'docs/python-sdk.md',
   marker: '"received',
 } as const;
 const GO_WORKER = {
   language: 'go',
   file: 'main.go',
   command: ['./worker'],
-  page: 'go-sdk',
+  page: 'docs/go-sdk.md',
   marker: '"received',
 } as const;
 
 function findProgram({ language, page, marker }: Receiver): string {
-  const text = readFileSync(join(ROOT, 'docs', `${page}.md`), 'utf8');
+  const text = readFileSync(join(ROOT, page), 'utf8');
   const blocks = [...text.matchAll(new RegExp(`\`\`\`${language}\n([\\s\\S]*?)\`\`\``, 'g'))];
   const program = blocks.map(([, source = '']) => source).find((source) => source.includes(marker));
-  assert.ok(program !== undefined, `${page}.md has no ${language} program that contains ${marker}`);
+  assert.ok(program !== undefined, `${page} has no ${language} program that contains ${marker}`);
   return program;
 }
 

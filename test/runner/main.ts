@@ -5,24 +5,32 @@
  */
 import { existsSync, globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { ensureSystemTools, localMachine, type SystemTool } from '../../ops/tools/system-tools.ts';
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
 import { runNode } from '../../src/cli/launch/child.mjs';
 import { ROOT } from '../support/project-files.ts';
+import { findChanges, isAffected } from './changes.ts';
 import { COVERAGE_FLAGS } from './coverage.ts';
 import { readDurations, writeDurations } from './durations.ts';
-import { chooseSeed, formatSeed, RERUN_OPTIONS, readRunRecord, writeRunRecord } from './rerun.ts';
+import { chooseRecordPath, chooseSeed, formatSeed, RERUN_OPTIONS, readRunRecord, writeRunRecord } from './rerun.ts';
 import { countProcesses, planShards } from './shards.ts';
 import { readRunningFiles, reportSlowFiles } from './slow-files.ts';
-import { FULL_TIER_SUFFIX, findNeededTools, isCheck, isInFullTier } from './tiers.ts';
+import {
+  FULL_TIER_SUFFIX,
+  findNeededTools,
+  isCheck,
+  isInFullTier,
+  isInSuite,
+  listTierFiles,
+  type Suite,
+} from './tiers.ts';
 
 const FLAG = { type: 'boolean' } as const;
 const OPTIONS = {
   ...RERUN_OPTIONS,
-  fast: FLAG,
   full: FLAG,
   'full-only': FLAG,
   thorough: FLAG,
@@ -30,7 +38,7 @@ const OPTIONS = {
   coverage: FLAG,
 } as const;
 const USAGE =
-  'usage: npm test -- [PATTERN … | --failed] [--fast] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record | --coverage] [--test-FLAG=VALUE …]';
+  'usage: npm test -- [PATTERN … | --failed] [--since COMMIT] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record | --coverage] [--test-FLAG=VALUE …]';
 /** The flags of Node's test runner, which are passed on. */
 const RUNNER_FLAG = /^--(?:experimental-)?test-/;
 /** Without its value, such a flag would consume the first test file. */
@@ -40,27 +48,19 @@ const PROCESSES = countProcesses(availableParallelism());
 const PROGRESS_INTERVAL_MS = 15_000;
 /** The timeout of a file and of each of its tests. It only ends a hang. */
 const FILE_MS_MAX = 3_000_000;
-/** At a low priority beside the other checks of a release, a thorough file can take over an hour on two cores. */
+/** On a slow machine, a thorough file can take most of an hour. */
 const THOROUGH_FILE_MS_MAX = 3 * FILE_MS_MAX;
 /** The simulators allocate much short-lived data. Collecting it less often saves about a sixth of their CPU time. */
 const YOUNG_GENERATION_FLAG = '--min-semi-space-size=64';
-/** A file declares randomized tests itself, or through a contract suite. */
-const RANDOMIZED_IMPORT = /\/randomized\.ts'|\/contract\//;
-/** `--fast` leaves out the files whose recorded duration is at least this long. */
-const SLOW_FILE_SECONDS = 5;
 const EXIT_USAGE = 2;
 const EXIT_FAILED = 1;
-
-/** `full` is both tiers, `full-only` is what `quick` leaves out, and `thorough` is the randomized tests of both. */
-type Suite = 'quick' | 'full' | 'full-only' | 'thorough';
 
 interface TestRun {
   readonly suite: Suite;
   readonly seed: number;
   readonly hasCoverage: boolean;
   readonly runnerFlags: readonly string[];
-  /** The files that did not pass in an earlier run, and that this one leaves out. `--failed` must still repeat them. */
-  readonly stillUnpassed: readonly string[];
+  readonly recordPath: string;
 }
 
 process.exitCode = await main(process.argv.slice(2));
@@ -81,11 +81,14 @@ async function main(args: readonly string[]): Promise<number> {
   const valueless = runnerFlags.find((flag) => VALUED_RUNNER_FLAG.test(flag));
   if (valueless !== undefined) return reject(`write ${valueless}=VALUE`);
   if (isRerun && isFiltered) return reject('--failed selects the tests itself: omit the patterns and runner flags');
-  if (isRecording && (isRerun || isFiltered || flags.fast))
+  if (isRecording && (isRerun || isFiltered || flags.since !== undefined))
     return reject('--record needs all tests: omit the other selections');
   if (isRecording && hasCoverage) return reject('--coverage slows the tests: omit it with --record');
+  const changes = flags.since === undefined ? null : findChanges(flags.since);
+  if (changes?.ok === false) return reject(changes.error);
 
-  const last = readRunRecord(pathsOf(suite).record);
+  const recordPath = chooseRecordPath(join('dist', `${suite}-tests`), flags.since);
+  const last = readRunRecord(recordPath);
   const seed = chooseSeed(flags, last);
   if (!seed.ok) return reject(seed.error);
   if (isRerun && last === null) return reject('--failed needs an earlier run of all tests in this clone');
@@ -97,10 +100,12 @@ async function main(args: readonly string[]): Promise<number> {
   }
   const { selected, leftOutCount } = selectFiles(patterns, suite);
   const candidates = selected.filter((file) => unpassed?.includes(file) ?? true);
-  const slow = flags.fast ? findSlowFiles(candidates, patterns, suite) : [];
-  const files = candidates.filter((file) => !slow.includes(file));
+  const files = candidates.filter((file) => changes === null || isAffected(changes.value, file));
+  if (files.length === 0 && candidates.length > 0) {
+    localMachine.print(`the changes since ${flags.since} affect none of these tests`);
+    return 0;
+  }
   // The test runner would report success for zero tests.
-  if (files.length === 0 && slow.length > 0) return reject(formatSlowLeftOut(slow.length));
   if (files.length === 0 && leftOutCount > 0) return reject(formatLeftOut(leftOutCount));
   if (files.length === 0)
     return reject(
@@ -114,13 +119,11 @@ async function main(args: readonly string[]): Promise<number> {
   removeUserSettings(tools);
   if (!(await ensureBuilt(ROOT, localMachine.print))) return EXIT_FAILED;
   if (seed.value !== 0) localMachine.print(formatSeed(seed.value));
-  const stillUnpassed = slow.filter((file) => last?.unpassed.includes(file));
-  const run = { suite, seed: seed.value, hasCoverage, runnerFlags, stillUnpassed };
+  const run = { suite, seed: seed.value, hasCoverage, runnerFlags, recordPath };
   // Files that are selected explicitly run separately, without sharding.
   const code = await (patterns.length > 0 ? runTests(run, files) : runInShards(run, files, isRecording));
   if (code !== 0 && seed.value !== 0) localMachine.print(formatSeed(seed.value));
   if (leftOutCount > 0) console.log(formatLeftOut(leftOutCount));
-  if (slow.length > 0) console.log(formatSlowLeftOut(slow.length));
   return code;
 }
 
@@ -148,14 +151,9 @@ function describeUnmatched(pattern: string): string {
   return `no *.test.ts under ${pattern}${existsSync(inFullTier) ? `; did you mean ${inFullTier}?` : ''}`;
 }
 
-function isInSuite(path: string, suite: Suite): boolean {
-  if (suite === 'thorough') return RANDOMIZED_IMPORT.test(readFileSync(path, 'utf8'));
-  return suite === 'full' || isInFullTier(path) === (suite === 'full-only');
-}
-
 function selectFiles(patterns: readonly string[], suite: Suite) {
-  const matches = globSync(patterns.length > 0 ? patterns : 'test/**/*.test.ts')
-    .filter((path) => path.endsWith('.test.ts') && (patterns.length > 0 || !isCheck(path)))
+  const matches = (patterns.length > 0 ? globSync(patterns) : listTierFiles())
+    .filter((path) => path.endsWith('.test.ts'))
     .sort();
   // `npm test` also runs a file of the full tier that is selected by its name.
   const named = suite === 'quick' ? globSync(patterns.filter(isInFullTier)) : [];
@@ -167,27 +165,14 @@ function formatLeftOut(count: number): string {
   return `left out ${count} *${FULL_TIER_SUFFIX} ${count === 1 ? 'file' : 'files'} (slow, or needing Linux, NATS, Chromium or Python): add --full, or use "npm run test:full"`;
 }
 
-/** A file that is selected by its name runs even if it is slow. */
-function findSlowFiles(files: readonly string[], patterns: readonly string[], suite: Suite): readonly string[] {
-  const durations = readDurations(pathsOf(suite).durations);
-  const named = patterns.map((pattern) => relative('.', pattern));
-  return files.filter((file) => (durations.get(file) ?? 0) >= SLOW_FILE_SECONDS && !named.includes(file));
-}
-
-function formatSlowLeftOut(count: number): string {
-  return `--fast left out ${count} ${count === 1 ? 'file' : 'files'} of ${SLOW_FILE_SECONDS} s or more`;
-}
-
 function timeoutMsOf(suite: Suite): number {
   return suite === 'thorough' ? THOROUGH_FILE_MS_MAX : FILE_MS_MAX;
 }
 
 /** Each suite has its own files, because `npm run verify` runs several. */
 function pathsOf(suite: Suite) {
-  const name = `${suite}-tests`;
   return {
-    shards: join('dist', name),
-    record: join('dist', `${name}.json`),
+    shards: join('dist', `${suite}-tests`),
     durations: join('test', 'runner', suite === 'thorough' ? 'thorough-durations.tsv' : 'durations.tsv'),
   };
 }
@@ -218,8 +203,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   // A run that omits tests proves nothing about their files.
   if (run.runnerFlags.length > 0) return runTests(run, shardFiles);
 
-  const record = (unpassed: readonly string[]): void =>
-    writeRunRecord(paths.record, { seed: run.seed, unpassed: [...unpassed, ...run.stillUnpassed] });
+  const record = (unpassed: readonly string[]): void => writeRunRecord(run.recordPath, { seed: run.seed, unpassed });
   // If this process is killed, no file counts as passed.
   record(files);
   const runnerFlags = [
@@ -255,7 +239,5 @@ function runTests(run: TestRun, files: readonly string[]): Promise<number> {
     ...files,
   ];
   const env = { TEST_SEED: String(run.seed), TEST_THOROUGH: run.suite === 'thorough' ? '1' : '0' };
-  // Linux shares the CPU between sessions before it looks at priorities (sched(7), "The autogroup feature"), so the
-  // runner stays in this session.
-  return runNode(process.execPath, args, { env, detached: false });
+  return runNode(process.execPath, args, { env });
 }

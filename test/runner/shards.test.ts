@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { SYSTEM_TOOLS } from '../../ops/tools/system-tools.ts';
-import { listProjectFiles, ROOT } from '../support/project-files.ts';
+import { listProjectFiles, ROOT, readProjectFile } from '../support/project-files.ts';
 import { readDurations } from './durations.ts';
 import { countProcesses, planShards } from './shards.ts';
 import { findNeededTools, isCheck, isInFullTier } from './tiers.ts';
@@ -29,6 +29,16 @@ test('no file of `npm test` needs a system program, and every folder of tests ha
   const foldersOf = (paths: readonly string[]) => new Set(paths.map((path) => path.split('/')[1]));
   assert.deepEqual(foldersOf(quick), foldersOf(files));
   assert.deepEqual(new Set(findNeededTools(files)), new Set(SYSTEM_TOOLS));
+});
+
+test('the files that CONTRIBUTING.md keeps for each part of the purpose are in the quick tier', () => {
+  const [, section] = /### Slow files\n(.*?)\n## /s.exec(readProjectFile('CONTRIBUTING.md'));
+  const files = section.match(/test\/[\w/.-]+\.test\.ts/g);
+  assert.ok(files.length >= 5);
+  assert.deepEqual(
+    files.filter((file) => isInFullTier(file) || !existsSync(join(ROOT, file))),
+    [],
+  );
 });
 
 test('the recorded durations name existing files, so a moved file keeps its place in the balance', () => {

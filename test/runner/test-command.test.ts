@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -119,22 +119,54 @@ describe('npm test', () => {
     assert.match(await run('--full'), /ℹ pass 3\n/);
   });
 
-  test('--fast leaves out the files that are recorded at five seconds or more, unless one is named', async (t) => {
-    const passing = `${IMPORT_TEST}test('one', () => {});`;
+  test('the tier of a file depends only on its name, whatever duration is recorded', async (t) => {
     const root = createProject(t, {
-      'new.test.ts': passing,
-      'quick.test.ts': passing,
-      'slow.test.ts': `${IMPORT_TEST}test('red', () => { throw new Error('red'); });`,
-      'runner/durations.tsv': '4.9\ttest/quick.test.ts\n5.0\ttest/slow.test.ts\n',
+      'slow.test.ts': `${IMPORT_TEST}test('one', () => {});`,
+      'runner/durations.tsv': '500.0\ttest/slow.test.ts\n',
     });
-    const run = async (...args: string[]) => (await waitForExit(startIn(t, root, args))).output;
-    assert.match(await run(), /ℹ pass 2\nℹ fail 1\n/);
-    for (const args of [[], ['test']])
-      assert.match(await run('--fast', ...args), /ℹ pass 2\nℹ fail 0\n.*\n--fast left out 1 file of 5 s or more\n$/s);
-    assert.match(await run('--failed'), /ℹ pass 0\nℹ fail 1\n/, 'the failure of the slow file is still known');
-    assert.match(await run('--fast', 'test/slow.test.ts'), /ℹ fail 1\n/);
-    assert.equal(await run('--fast', 'test/slow*'), 'xcron: --fast left out 1 file of 5 s or more\n');
-    assert.match(await run('--fast', '--record'), /--record needs all tests/);
+    assert.match((await waitForExit(startIn(t, root, []))).output, /ℹ pass 1\n/);
+    assert.match((await waitForExit(startIn(t, root, ['--fast']))).output, /Unknown option '--fast'/);
+  });
+
+  test('--since runs the files whose imports or fixtures have changed, and all after a change of the product', async (t) => {
+    const passing = (name: string): string => `${IMPORT_TEST}test('ran ${name}', () => {});`;
+    const root = createProject(t, {
+      'a.test.ts': `${passing('a')}import './shared.ts';`,
+      'b.test.ts': `${passing('b')}const fixture = 'rows.txt';`,
+      'c.test.ts': passing('c'),
+      'shared.ts': '',
+      'rows.txt': '',
+      'runner/main.ts': "import '../plan.ts';",
+      'plan.ts': '',
+      '../.gitignore': 'dist',
+    });
+    const git = (...args: string[]) =>
+      execFileSync('git', ['-c', 'user.name=a', '-c', 'user.email=a@example.com', ...args], { cwd: root });
+    const commit = () => git('add', '.') && git('commit', '--quiet', '--no-gpg-sign', '--message=m');
+    const run = async (...args: string[]) => waitForExit(startIn(t, root, args));
+    /** Writes a file, and returns the tests that the change selects. */
+    async function runAfter(path: string): Promise<string> {
+      writeFileSync(join(root, path), path.endsWith('.test.ts') ? passing('new') : '// changed');
+      const { output } = await run('--since', 'HEAD', '--test-reporter=spec');
+      commit();
+      return (output.match(/(?<=✔ ran )\w+/g) ?? []).sort().join();
+    }
+    git('init', '--quiet');
+    commit();
+    assert.equal(await runAfter('test/shared.ts'), 'a');
+    assert.equal(await runAfter('test/rows.txt'), 'b');
+    assert.equal(await runAfter('test/new.test.ts'), 'new');
+    assert.equal(await runAfter('README.md'), '');
+    assert.match((await run('--since', 'HEAD~3')).output, /ℹ pass 2\n/, 'committed changes count too');
+    assert.equal(await runAfter('package-lock.json'), 'a,b,c,new');
+    assert.equal(await runAfter('test/plan.ts'), 'a,b,c,new', 'every test depends on the runner');
+
+    git('mv', 'test/shared.ts', 'test/moved.ts');
+    assert.match((await run('--since', 'HEAD')).output, /did not finish .*: test\/a\.test\.ts\n$/);
+    assert.match((await run('--failed')).output, /needs an earlier run of all tests/);
+    assert.match((await run('--failed', '--since', 'HEAD')).output, /did not finish .*: test\/a\.test\.ts\n$/);
+    const { code, output } = await run('--since', 'mian');
+    assert.deepEqual([code, /^xcron: --since mian: .*mian/.test(output)], [2, true], output);
   });
 
   test('a selected file needs only the programs that it and its imports declare', async (t) => {

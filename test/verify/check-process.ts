@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import type { Check } from './checks.ts';
+import { type Check, isFileArgument } from './checks.ts';
 
 export interface CheckResult {
   readonly hasPassed: boolean;
@@ -18,18 +18,20 @@ times >&3
 exit $status`;
 /** The format of `times` (POSIX, "Special Built-In Utilities"). */
 const TIME = /(\d+)m(\d+(?:[.,]\d+)?)s/g;
-/** Lets a process, and those that it starts, use mainly the CPU time that others leave. */
-const LOW_PRIORITY = ['nice', '-n', '10'];
 
 /** Runs the command of a check and captures its output. The signal terminates it. */
-export function runCheckProcess({ command, lane }: Check, seed: number, signal: AbortSignal): Promise<CheckResult> {
+export function runCheckProcess(
+  { command, env: ownEnv }: Check,
+  seed: number,
+  signal: AbortSignal,
+): Promise<CheckResult> {
   const failure = (message: string): CheckResult => ({ hasPassed: false, output: `${message}\n`, cpuMs: 0 });
   // Node's test runner ignores a missing file if another one exists.
-  const missing = command.find((argument) => argument.endsWith('.ts') && !existsSync(argument));
+  const missing = command.find((argument) => isFileArgument(argument) && !existsSync(argument));
   if (missing !== undefined) return Promise.resolve(failure(`${missing} does not exist`));
   return new Promise((resolve) => {
-    const env = { ...process.env, TEST_SEED: String(seed) };
-    const args = ['-c', TIMED_SCRIPT, 'sh', ...(lane === 'computes' ? LOW_PRIORITY : []), ...command];
+    const env = { ...process.env, ...ownEnv, TEST_SEED: String(seed) };
+    const args = ['-c', TIMED_SCRIPT, 'sh', ...command];
     const child = spawn('sh', args, { stdio: ['ignore', 'pipe', 'pipe', 'pipe'], env, signal });
     const chunks: Buffer[] = [];
     let times = '';

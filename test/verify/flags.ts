@@ -4,22 +4,32 @@ import { chooseSeed, RERUN_OPTIONS, type RunRecord } from '../runner/rerun.ts';
 import { CHECK_SETS, type Check } from './checks.ts';
 
 export const USAGE =
-  'usage: npm run verify -- [--set ci|release] [--only NAME]… [--except NAME]… [--failed] [--fresh-seeds | --seed N]';
+  'usage: npm run verify -- [--since COMMIT] [--set ci|release] [--only NAME]… [--except NAME]… [--failed | --record] [--fresh-seeds | --seed N]';
 
 const NAMES = { type: 'string', multiple: true } as const;
-const OPTIONS = { ...RERUN_OPTIONS, set: { type: 'string' }, only: NAMES, except: NAMES } as const;
+const OPTIONS = {
+  ...RERUN_OPTIONS,
+  set: { type: 'string' },
+  only: NAMES,
+  except: NAMES,
+  record: { type: 'boolean' },
+} as const;
 
 export interface VerifyFlags {
   readonly selected: readonly string[];
   readonly seed: number;
   readonly isRerun: boolean;
+  readonly isRecording: boolean;
+  readonly since: string | undefined;
+  /** The record of earlier runs. */
+  readonly last: RunRecord | null;
 }
 
-/** Selects from all `checks`. `last` is the record of earlier runs. */
+/** Selects from all `checks`. */
 export function parseVerifyFlags(
   args: readonly string[],
   checks: readonly Pick<Check, 'name' | 'set'>[],
-  last: RunRecord | null,
+  readRecord: (since: string | undefined) => RunRecord | null,
 ): Result<VerifyFlags, string> {
   const flags = parseOptions(args);
   if (typeof flags === 'string') return refused(flags);
@@ -31,18 +41,26 @@ export function parseVerifyFlags(
   const except = split(flags.except ?? []);
   const unknown = [...only, ...except].find((name) => !names.includes(name));
   if (unknown !== undefined) return refused(`no check is called "${unknown}"; there are ${names.join(', ')}`);
-  const isRerun = flags.failed === true;
+  const { failed: isRerun = false, record: isRecording = false, since } = flags;
+  if (isRecording && (isRerun || since !== undefined))
+    return refused('--record needs whole checks: omit --failed and --since');
+  const last = readRecord(since);
   if (isRerun && last === null) return refused('--failed needs an earlier run in this clone');
   const seed = chooseSeed(flags, last);
   if (!seed.ok) return seed;
+  // `--since` stands in for CI, unless the flags name other checks.
+  const wanted = flags.set ?? (since !== undefined && flags.only === undefined ? 'ci' : undefined);
   const chosen = checks
-    .filter(({ name, set }) => set === (flags.set ?? set) && only.includes(name) && !except.includes(name))
+    .filter(({ name, set }) => set === (wanted ?? set) && only.includes(name) && !except.includes(name))
     .map(({ name }) => name);
   if (chosen.length === 0) return refused('--set, --only and --except leave no check');
   return ok({
     selected: chosen.filter((name) => !isRerun || last?.unpassed.includes(name)),
     seed: seed.value,
     isRerun,
+    isRecording,
+    since,
+    last,
   });
 }
 

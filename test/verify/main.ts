@@ -7,20 +7,22 @@ import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from '../../ops/tools/system-tools.ts';
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
+import { ok, type Result } from '../../src/lib/base/result.ts';
 import { ensurePackage } from '../checks/built-package.ts';
-import { formatSeed, readRunRecord, writeRunRecord } from '../runner/rerun.ts';
+import { findChanges } from '../runner/changes.ts';
+import { chooseRecordPath, formatSeed, readRunRecord, writeRunRecord } from '../runner/rerun.ts';
 import { ROOT } from '../support/project-files.ts';
+import { narrowChecks } from './affected-checks.ts';
 import { runCheckProcess } from './check-process.ts';
 import { type Check, listChecks } from './checks.ts';
 import { parseVerifyFlags, USAGE, type VerifyFlags } from './flags.ts';
 import { runChecks } from './schedule.ts';
-import { type CheckTime, formatTimes } from './times.ts';
+import { type CheckTime, formatTimes, readTimes, sortLongestFirst, TIMES_FILE, writeTimes } from './times.ts';
 
 const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
 /** Holds the output of each check, and the record of those that have not passed. */
 const OUTPUT_DIR = join('dist', 'verify');
-const RECORD = join(OUTPUT_DIR, 'record.json');
 const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
 /** The same in the output of `npm run faults`. */
 const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
@@ -29,27 +31,53 @@ const FAILED_TEST = /^✖ .+(?:\n {2}.*){1,20}/gm;
 const REPEATED_FAILURES_MAX = 3;
 const REPEATED_CHARS_MAX = 900;
 
-const last = readRunRecord(RECORD);
-const flags = parseVerifyFlags(process.argv.slice(2), listChecks({ seed: 0, failedBefore: [] }), last);
-if (!flags.ok) {
-  localMachine.print(`${flags.error}\n${USAGE}`);
-  process.exitCode = EXIT_USAGE;
-} else if (flags.value.selected.length === 0) {
-  console.log('no check is left to rerun');
-} else {
-  process.exitCode = (await verify(flags.value)) ? 0 : EXIT_FAILED;
+const recordPathOf = (since: string | undefined): string => chooseRecordPath(join(OUTPUT_DIR, 'record'), since);
+const allChecks = listChecks({ seed: 0, failedBefore: [] });
+const recordedTimes = readTimes(TIMES_FILE);
+
+process.exitCode = await main(process.argv.slice(2));
+
+async function main(args: readonly string[]): Promise<number> {
+  const flags = parseVerifyFlags(args, allChecks, (since) => readRunRecord(recordPathOf(since)));
+  if (!flags.ok) return reject(`${flags.error}\n${USAGE}`);
+  const checks = selectChecks(flags.value);
+  if (!checks.ok) return reject(checks.error);
+  if (checks.value.length > 0) return (await verify(checks.value, flags.value)) ? 0 : EXIT_FAILED;
+  console.log(flags.value.isRerun ? 'no check is left to rerun' : 'the changes affect none of these checks');
+  return 0;
 }
 
-async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean> {
-  const startedAtMs = performance.now();
+function reject(message: string): number {
+  localMachine.print(message);
+  return EXIT_USAGE;
+}
+
+function selectChecks(flags: VerifyFlags): Result<readonly Check[], string> {
+  const { selected, since, isRerun, last } = flags;
   const failedBefore = isRerun ? (last?.failed ?? []) : [];
-  const checks = listChecks({ seed, failedBefore }).filter(({ name }) => selected.includes(name));
+  const checks = listChecks({ ...flags, failedBefore }).filter(({ name }) => selected.includes(name));
+  if (since === undefined) return ok(checks);
+  const changes = findChanges(since);
+  if (!changes.ok) return changes;
+  console.log(
+    changes.value.affect === 'everything'
+      ? `${changes.value.cause} has changed since ${since}, which can affect every check`
+      : `the product is unchanged since ${since}, so only the affected tests run`,
+  );
+  return ok(narrowChecks(checks, changes.value));
+}
+
+async function verify(checks: readonly Check[], flags: VerifyFlags): Promise<boolean> {
+  const { seed, isRerun, since, last } = flags;
+  const startedAtMs = performance.now();
+  const selected = checks.map(({ name }) => name);
   // A check stays in the record until it passes, so `--failed` also runs those that a failure or Ctrl-C prevented.
   const unpassed = new Set([...(last?.unpassed ?? []), ...selected]);
   const failed = new Set((last?.failed ?? []).filter((name) => isRerun || !selected.includes(name)));
   // A run of other checks must not replace the seed with which a check has failed.
   const recordedSeed = seed === 0 && last?.unpassed.some((name) => !selected.includes(name)) ? last.seed : seed;
-  const save = (): void => writeRunRecord(RECORD, { seed: recordedSeed, unpassed: [...unpassed], failed: [...failed] });
+  const save = (): void =>
+    writeRunRecord(recordPathOf(since), { seed: recordedSeed, unpassed: [...unpassed], failed: [...failed] });
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop.abort());
   const failedNow: string[] = [];
@@ -84,8 +112,9 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
 
   save();
   if (seed !== 0) console.log(formatSeed(seed));
-  await runChecks(checks, run, () => prepare(checks));
-  if (times.length > 0) console.log(`\n${formatTimes(times)}\n`);
+  await runChecks(sortLongestFirst(checks, recordedTimes), run, () => prepare(checks));
+  if (times.length > 0) console.log(`\n${formatTimes(times, recordedTimes)}\n`);
+  if (flags.isRecording) recordTimes(times.filter(({ name }) => !failedNow.includes(name)));
   const notRun = selected.filter((name) => unpassed.has(name) && !failedNow.includes(name));
   if (failedNow.length + notRun.length === 0) {
     console.log(`${checks.length} of ${checks.length} checks passed (${formatElapsed(startedAtMs)})`);
@@ -99,8 +128,13 @@ async function verify({ selected, seed, isRerun }: VerifyFlags): Promise<boolean
   for (const failure of failedTests.slice(0, REPEATED_FAILURES_MAX)) console.log(failure.slice(0, REPEATED_CHARS_MAX));
   console.log(`of ${checks.length} checks, ${parts.join('; ')} (${formatElapsed(startedAtMs)})`);
   if (seed !== 0) console.log(formatSeed(seed));
-  console.log('to continue: npm run verify -- --failed');
+  console.log(`to continue: npm run verify -- --failed${since === undefined ? '' : ` --since ${since}`}`);
   return false;
+}
+
+function recordTimes(times: readonly CheckTime[]): void {
+  const existing = [...recordedTimes].filter(([recorded]) => allChecks.some(({ name }) => name === recorded));
+  writeTimes(TIMES_FILE, new Map([...existing, ...times.map((time) => [time.name, time] as const)]));
 }
 
 async function prepare(checks: readonly Check[]): Promise<boolean> {

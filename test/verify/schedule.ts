@@ -1,7 +1,7 @@
 import type { Check, Lane } from './checks.ts';
 
 /** The number of checks that run at once in each lane. Chosen for two cores. */
-const SLOTS: Readonly<Record<Lane, number>> = { static: 3, alone: 1, waits: 2, computes: 1 };
+const SLOTS: Readonly<Record<Lane, number>> = { static: 3, alone: 1, shared: 3 };
 
 /** Runs a check, and resolves to whether it passed. */
 export type RunCheck = (check: Check) => Promise<boolean>;
@@ -23,7 +23,8 @@ export async function runChecks(
     );
   if (!(await runLane('static'))) return;
   if (checks.every(({ lane }) => lane === 'static') || !(await prepare())) return;
-  await Promise.all([runLane('alone').then(() => runLane('waits')), runLane('computes')]);
+  await runLane('alone');
+  await runLane('shared');
 }
 
 async function runConcurrently(checks: readonly Check[], slots: number, run: RunCheck): Promise<boolean> {

@@ -1,5 +1,6 @@
+import { globSync } from 'node:fs';
 import { runInNewContext } from 'node:vm';
-import { listProjectFiles, readProjectFile } from '../../support/project-files.ts';
+import { ROOT, readProjectFile } from '../../support/project-files.ts';
 
 /** An HTTP request to xcron that the manual shows. */
 export interface ManualRequest {
@@ -12,7 +13,6 @@ export interface ManualRequest {
 
 type ShownRequest = Omit<ManualRequest, 'page'>;
 
-const PAGE = /^(README|docs\/[^/]+)\.md$/;
 const CODE_BLOCK = /^```(\w*)\n(.*?)^```/gms;
 /** The port of the manual's example applications, which are not xcron. */
 const APPLICATION_PORT = '9000';
@@ -24,8 +24,8 @@ const SAMPLE_VALUES: readonly (readonly [RegExp, string])[] = [
 
 /** Lists the requests of every page. Throws if it cannot read a curl command or a body, so that none is skipped. */
 export function listManualRequests(): readonly ManualRequest[] {
-  return listProjectFiles()
-    .filter((page) => PAGE.test(page))
+  return globSync(['README.md', 'docs/*.md'], { cwd: ROOT })
+    .sort()
     .flatMap((page) => {
       try {
         return findRequests(readProjectFile(page)).map((request) => ({ page, ...request }));

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
 import { ROOT } from '../../support/project-files.ts';
 
-const GUIDE = readFileSync(join(ROOT, 'docs', 'migrate-from-queues.md'), 'utf8');
+const GUIDE = readFileSync(join(ROOT, 'docs/migrate-from-queues.md'), 'utf8');
 const [BULLMQ_APP = '', XCRON_APP = ''] = [...GUIDE.matchAll(/```typescript\n([\s\S]*?)```/g)].map(([, code]) => code);
 
 /** Extends the application of the guide with a job that has a schema and a result. */

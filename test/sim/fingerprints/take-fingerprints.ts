@@ -3,8 +3,8 @@ import { promisify } from 'node:util';
 
 export const PRINT_PROGRAM = 'test/sim/fingerprints/print-process.ts';
 /**
- * A broken scheduler can loop without ever advancing the simulated time. The limit is on CPU time, because a process of
- * low priority can wait for the CPU much longer than it runs.
+ * A broken scheduler can loop without ever advancing the simulated time. The limit is on CPU time, because a process on
+ * a busy machine can wait for the CPU much longer than it runs.
  */
 const CPU_SECONDS_MAX = 900;
 /** Runs a command until it has used `$0` seconds of CPU time. It then receives SIGXCPU (setrlimit(2), RLIMIT_CPU). */
