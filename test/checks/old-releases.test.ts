@@ -4,7 +4,7 @@
  */
 import { test } from 'node:test';
 import { RELEASE } from '../bench/aging/fixture.ts';
-import { RELEASED_VERSIONS } from './released/checkout.ts';
+import { RELEASED_VERSIONS, RELEASES_OF_OLDER_FORMATS } from './released/checkout.ts';
 import { testDowngrades } from './released/downgrade.ts';
 import { checkJoinOfOldCluster } from './released/ignored-peers.ts';
 import { checkKilledConversion } from './released/killed-conversion.ts';
@@ -15,7 +15,7 @@ const OLD_RELEASES = RELEASED_VERSIONS.slice(0, -1);
 
 describeWithReleases('compatibility with the releases before the previous one', (workspace) => {
   const { createDirectory, checkoutOf, upgradeFrom, assertUpgrades } = workspace;
-  testDowngrades(workspace, OLD_RELEASES);
+  testDowngrades(workspace, RELEASES_OF_OLDER_FORMATS.slice(0, -1));
 
   test(`aged tasks of ${RELEASE} keep every run when the node is killed during their conversion`, (t) =>
     checkKilledConversion(t, createDirectory(), checkoutOf(RELEASE)));

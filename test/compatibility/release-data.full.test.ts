@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
 import { removeOwn } from '../../ops/tools/remove-own.mjs';
 import { verifyState } from '../../src/node/recovery/verify-state.ts';
+import { ELECTION_TIMEOUT_MAX_MS } from '../../src/node/replication/limits.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { recomputeStateHash, verifyStateFile } from '../../src/store/state/projection-verify.ts';
 import { STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
@@ -51,7 +52,8 @@ async function continueOn(
   const clock = createShiftableClock();
   clock.shift(stoppedAtMs - Date.now());
   const failures: Error[] = [];
-  const node = await startReadyNode(directory, failures, clock);
+  // A write that is pending while a test moves the clock must not count as a stalled disk.
+  const node = await startReadyNode(directory, failures, clock, { electionTimeoutMs: ELECTION_TIMEOUT_MAX_MS });
   try {
     await until(
       () => readIdentity(directory)?.format === STORE_FORMAT_VERSION,

@@ -12,7 +12,13 @@ export type Changes =
 /** Every other file counts as a part of the product, so that a new kind of file cannot escape the tests. */
 const OUTSIDE_PRODUCT = /^(?:test|docs|\.github)\/|\.md$|^(?:biome\.json|\.editorconfig|\.git-blame-ignore-revs)$/;
 /** The programs that select and run the tests. No test imports them, yet each depends on them. */
-const RUNNERS = ['test/verify/main.ts', 'test/runner/main.ts', 'test/runner/shard-process.ts'];
+const RUNNERS = [
+  'test/verify/main.ts',
+  'test/runner/main.ts',
+  'test/runner/shard-process.ts',
+  'test/runner/quiet-reporter.ts',
+  'test/runner/passed-files-reporter.ts',
+];
 
 /** Compares the working tree, with its uncommitted and untracked files, to a commit. */
 export function findChanges(commit: string): Result<Changes, string> {

@@ -15,7 +15,7 @@ import { ROOT } from '../support/project-files.ts';
 import { findChanges, isAffected } from './changes.ts';
 import { COVERAGE_FLAGS } from './coverage.ts';
 import { readDurations, writeDurations } from './durations.ts';
-import { chooseRecordPath, chooseSeed, formatSeed, RERUN_OPTIONS, readRunRecord, writeRunRecord } from './rerun.ts';
+import { chooseSeed, formatSeed, RERUN_OPTIONS, readRunRecord, writeRunRecord } from './rerun.ts';
 import { countProcesses, planShards } from './shards.ts';
 import { readRunningFiles, reportSlowFiles } from './slow-files.ts';
 import {
@@ -38,7 +38,7 @@ const OPTIONS = {
   coverage: FLAG,
 } as const;
 const USAGE =
-  'usage: npm test -- [PATTERN … | --failed] [--since COMMIT] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record | --coverage] [--test-FLAG=VALUE …]';
+  'usage: npm test -- [PATTERN … | --since COMMIT | --failed] [--full | --full-only | --thorough] [--fresh-seeds | --seed N] [--record | --coverage] [--test-FLAG=VALUE …]';
 /** The flags of Node's test runner, which are passed on. */
 const RUNNER_FLAG = /^--(?:experimental-)?test-/;
 /** Without its value, such a flag would consume the first test file. */
@@ -60,7 +60,8 @@ interface TestRun {
   readonly seed: number;
   readonly hasCoverage: boolean;
   readonly runnerFlags: readonly string[];
-  readonly recordPath: string;
+  /** A run that omits tests proves nothing about the others, so it leaves the record of `--failed` as it is. */
+  readonly omitsTests: boolean;
 }
 
 process.exitCode = await main(process.argv.slice(2));
@@ -77,18 +78,16 @@ async function main(args: readonly string[]): Promise<number> {
   const suite: Suite = (['thorough', 'full-only', 'full'] as const).find((name) => flags[name]) ?? 'quick';
   const { failed: isRerun = false, record: isRecording = false, coverage: hasCoverage = false } = flags;
   const runnerFlags = args.filter((argument) => RUNNER_FLAG.test(argument));
-  const isFiltered = patterns.length + runnerFlags.length > 0;
+  const isFiltered = patterns.length + runnerFlags.length > 0 || flags.since !== undefined;
   const valueless = runnerFlags.find((flag) => VALUED_RUNNER_FLAG.test(flag));
   if (valueless !== undefined) return reject(`write ${valueless}=VALUE`);
-  if (isRerun && isFiltered) return reject('--failed selects the tests itself: omit the patterns and runner flags');
-  if (isRecording && (isRerun || isFiltered || flags.since !== undefined))
-    return reject('--record needs all tests: omit the other selections');
+  if (isRerun && isFiltered) return reject('--failed selects the tests itself: omit the other selections');
+  if (isRecording && (isRerun || isFiltered)) return reject('--record needs all tests: omit the other selections');
   if (isRecording && hasCoverage) return reject('--coverage slows the tests: omit it with --record');
   const changes = flags.since === undefined ? null : findChanges(flags.since);
   if (changes?.ok === false) return reject(changes.error);
 
-  const recordPath = chooseRecordPath(join('dist', `${suite}-tests`), flags.since);
-  const last = readRunRecord(recordPath);
+  const last = readRunRecord(pathsOf(suite).record);
   const seed = chooseSeed(flags, last);
   if (!seed.ok) return reject(seed.error);
   if (isRerun && last === null) return reject('--failed needs an earlier run of all tests in this clone');
@@ -119,7 +118,8 @@ async function main(args: readonly string[]): Promise<number> {
   removeUserSettings(tools);
   if (!(await ensureBuilt(ROOT, localMachine.print))) return EXIT_FAILED;
   if (seed.value !== 0) localMachine.print(formatSeed(seed.value));
-  const run = { suite, seed: seed.value, hasCoverage, runnerFlags, recordPath };
+  const omitsTests = runnerFlags.length > 0 || changes?.value.affect === 'some';
+  const run = { suite, seed: seed.value, hasCoverage, runnerFlags, omitsTests };
   // Files that are selected explicitly run separately, without sharding.
   const code = await (patterns.length > 0 ? runTests(run, files) : runInShards(run, files, isRecording));
   if (code !== 0 && seed.value !== 0) localMachine.print(formatSeed(seed.value));
@@ -171,8 +171,10 @@ function timeoutMsOf(suite: Suite): number {
 
 /** Each suite has its own files, because `npm run verify` runs several. */
 function pathsOf(suite: Suite) {
+  const name = `${suite}-tests`;
   return {
-    shards: join('dist', `${suite}-tests`),
+    shards: join('dist', name),
+    record: join('dist', `${name}.json`),
     durations: join('test', 'runner', suite === 'thorough' ? 'thorough-durations.tsv' : 'durations.tsv'),
   };
 }
@@ -200,10 +202,9 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
     PROGRESS_INTERVAL_MS,
   ).unref();
   reportSlowFiles(() => readRunningFiles(journal));
-  // A run that omits tests proves nothing about their files.
-  if (run.runnerFlags.length > 0) return runTests(run, shardFiles);
+  if (run.omitsTests) return runTests(run, shardFiles);
 
-  const record = (unpassed: readonly string[]): void => writeRunRecord(run.recordPath, { seed: run.seed, unpassed });
+  const record = (unpassed: readonly string[]): void => writeRunRecord(paths.record, { seed: run.seed, unpassed });
   // If this process is killed, no file counts as passed.
   record(files);
   const runnerFlags = [

@@ -44,10 +44,6 @@ export function chooseSeed(flags: RerunFlags, last: RunRecord | null): Result<nu
 
 export const formatSeed = (seed: number): string => `the seeds start at ${seed}; repeat them with --seed ${seed}`;
 
-/** A run with `--since` omits tests, which may have failed in a whole run. So it has a record of its own. */
-export const chooseRecordPath = (prefix: string, since: string | undefined): string =>
-  since === undefined ? `${prefix}.json` : `${prefix}-since.json`;
-
 /** Returns null if nothing has run in this clone. */
 export const readRunRecord = (path: string): RunRecord | null =>
   existsSync(path) ? (JSON.parse(readFileSync(path, 'utf8')) as RunRecord) : null;

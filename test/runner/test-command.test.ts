@@ -161,10 +161,13 @@ describe('npm test', () => {
     assert.equal(await runAfter('package-lock.json'), 'a,b,c,new');
     assert.equal(await runAfter('test/plan.ts'), 'a,b,c,new', 'every test depends on the runner');
 
+    writeFileSync(join(root, 'test/c.test.ts'), `${IMPORT_TEST}test('red', () => { throw new Error('red'); });`);
+    commit();
+    assert.equal((await run()).code, 1);
     git('mv', 'test/shared.ts', 'test/moved.ts');
-    assert.match((await run('--since', 'HEAD')).output, /did not finish .*: test\/a\.test\.ts\n$/);
-    assert.match((await run('--failed')).output, /needs an earlier run of all tests/);
-    assert.match((await run('--failed', '--since', 'HEAD')).output, /did not finish .*: test\/a\.test\.ts\n$/);
+    assert.match((await run('--since', 'HEAD')).output, /Cannot find module .*shared\.ts/);
+    const rerun = await run('--failed');
+    assert.match(rerun.output, /did not finish .*: test\/c\.test\.ts\n$/, 'the failure of a whole run is still known');
     const { code, output } = await run('--since', 'mian');
     assert.deepEqual([code, /^xcron: --since mian: .*mian/.test(output)], [2, true], output);
   });

@@ -4,7 +4,7 @@ import { chooseSeed, RERUN_OPTIONS, type RunRecord } from '../runner/rerun.ts';
 import { CHECK_SETS, type Check } from './checks.ts';
 
 export const USAGE =
-  'usage: npm run verify -- [--since COMMIT] [--set ci|release] [--only NAME]… [--except NAME]… [--failed | --record] [--fresh-seeds | --seed N]';
+  'usage: npm run verify -- [--set ci|release] [--only NAME]… [--except NAME]… [--since COMMIT | --failed | --record] [--fresh-seeds | --seed N]';
 
 const NAMES = { type: 'string', multiple: true } as const;
 const OPTIONS = {
@@ -21,15 +21,13 @@ export interface VerifyFlags {
   readonly isRerun: boolean;
   readonly isRecording: boolean;
   readonly since: string | undefined;
-  /** The record of earlier runs. */
-  readonly last: RunRecord | null;
 }
 
-/** Selects from all `checks`. */
+/** Selects from all `checks`. `last` is the record of earlier runs. */
 export function parseVerifyFlags(
   args: readonly string[],
   checks: readonly Pick<Check, 'name' | 'set'>[],
-  readRecord: (since: string | undefined) => RunRecord | null,
+  last: RunRecord | null,
 ): Result<VerifyFlags, string> {
   const flags = parseOptions(args);
   if (typeof flags === 'string') return refused(flags);
@@ -42,9 +40,8 @@ export function parseVerifyFlags(
   const unknown = [...only, ...except].find((name) => !names.includes(name));
   if (unknown !== undefined) return refused(`no check is called "${unknown}"; there are ${names.join(', ')}`);
   const { failed: isRerun = false, record: isRecording = false, since } = flags;
-  if (isRecording && (isRerun || since !== undefined))
-    return refused('--record needs whole checks: omit --failed and --since');
-  const last = readRecord(since);
+  if ([since !== undefined, isRerun, isRecording].filter(Boolean).length > 1)
+    return refused('use only one of --since, --failed and --record');
   if (isRerun && last === null) return refused('--failed needs an earlier run in this clone');
   const seed = chooseSeed(flags, last);
   if (!seed.ok) return seed;
@@ -60,7 +57,6 @@ export function parseVerifyFlags(
     isRerun,
     isRecording,
     since,
-    last,
   });
 }
 

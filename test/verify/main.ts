@@ -2,15 +2,14 @@
  * `npm run verify`: runs the checks that must pass before a change is pushed, several at a time, and prints one line
  * per check. The output of a failed check follows its line, and the times of all checks come last.
  */
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { ensureSystemTools, localMachine, SYSTEM_TOOLS } from '../../ops/tools/system-tools.ts';
 import { ensureBuilt } from '../../src/cli/launch/build.mjs';
-import { ok, type Result } from '../../src/lib/base/result.ts';
 import { ensurePackage } from '../checks/built-package.ts';
-import { findChanges } from '../runner/changes.ts';
-import { chooseRecordPath, formatSeed, readRunRecord, writeRunRecord } from '../runner/rerun.ts';
+import { type Changes, findChanges } from '../runner/changes.ts';
+import { formatSeed, readRunRecord, writeRunRecord } from '../runner/rerun.ts';
 import { ROOT } from '../support/project-files.ts';
 import { narrowChecks } from './affected-checks.ts';
 import { runCheckProcess } from './check-process.ts';
@@ -23,6 +22,7 @@ const EXIT_FAILED = 1;
 const EXIT_USAGE = 2;
 /** Holds the output of each check, and the record of those that have not passed. */
 const OUTPUT_DIR = join('dist', 'verify');
+const RECORD = join(OUTPUT_DIR, 'record.json');
 const SKIPPED_TEST = /^\s*﹣ (.*) \([\d.]+ms\) # (.*)$/gm;
 /** The same in the output of `npm run faults`. */
 const SKIPPED_PART = /^ {2}skipped: (.*?): (.*)$/gm;
@@ -31,19 +31,24 @@ const FAILED_TEST = /^✖ .+(?:\n {2}.*){1,20}/gm;
 const REPEATED_FAILURES_MAX = 3;
 const REPEATED_CHARS_MAX = 900;
 
-const recordPathOf = (since: string | undefined): string => chooseRecordPath(join(OUTPUT_DIR, 'record'), since);
+const last = readRunRecord(RECORD);
 const allChecks = listChecks({ seed: 0, failedBefore: [] });
 const recordedTimes = readTimes(TIMES_FILE);
 
 process.exitCode = await main(process.argv.slice(2));
 
 async function main(args: readonly string[]): Promise<number> {
-  const flags = parseVerifyFlags(args, allChecks, (since) => readRunRecord(recordPathOf(since)));
+  const flags = parseVerifyFlags(args, allChecks, last);
   if (!flags.ok) return reject(`${flags.error}\n${USAGE}`);
-  const checks = selectChecks(flags.value);
-  if (!checks.ok) return reject(checks.error);
-  if (checks.value.length > 0) return (await verify(checks.value, flags.value)) ? 0 : EXIT_FAILED;
-  console.log(flags.value.isRerun ? 'no check is left to rerun' : 'the changes affect none of these checks');
+  const { selected, since, isRerun } = flags.value;
+  const failedBefore = isRerun ? (last?.failed ?? []) : [];
+  const whole = listChecks({ ...flags.value, failedBefore }).filter(({ name }) => selected.includes(name));
+  const changes = since === undefined ? null : findChanges(since);
+  if (changes?.ok === false) return reject(changes.error);
+  if (changes !== null) console.log(describeChanges(changes.value));
+  const checks = changes === null ? whole : narrowChecks(whole, changes.value);
+  if (checks.length > 0) return (await verify(checks, flags.value, changes?.value.affect === 'some')) ? 0 : EXIT_FAILED;
+  console.log(isRerun ? 'no check is left to rerun' : 'the changes affect none of these checks');
   return 0;
 }
 
@@ -52,23 +57,15 @@ function reject(message: string): number {
   return EXIT_USAGE;
 }
 
-function selectChecks(flags: VerifyFlags): Result<readonly Check[], string> {
-  const { selected, since, isRerun, last } = flags;
-  const failedBefore = isRerun ? (last?.failed ?? []) : [];
-  const checks = listChecks({ ...flags, failedBefore }).filter(({ name }) => selected.includes(name));
-  if (since === undefined) return ok(checks);
-  const changes = findChanges(since);
-  if (!changes.ok) return changes;
-  console.log(
-    changes.value.affect === 'everything'
-      ? `${changes.value.cause} has changed since ${since}, which can affect every check`
-      : `the product is unchanged since ${since}, so only the affected tests run`,
-  );
-  return ok(narrowChecks(checks, changes.value));
+function describeChanges(changes: Changes): string {
+  return changes.affect === 'everything'
+    ? `${changes.cause} has changed, which can affect every check`
+    : 'the product is unchanged, so only the affected tests run';
 }
 
-async function verify(checks: readonly Check[], flags: VerifyFlags): Promise<boolean> {
-  const { seed, isRerun, since, last } = flags;
+/** Checks that are narrowed to some of their files prove nothing about the others, so they leave the record as it is. */
+async function verify(checks: readonly Check[], flags: VerifyFlags, areNarrowed: boolean): Promise<boolean> {
+  const { seed, isRerun } = flags;
   const startedAtMs = performance.now();
   const selected = checks.map(({ name }) => name);
   // A check stays in the record until it passes, so `--failed` also runs those that a failure or Ctrl-C prevented.
@@ -76,8 +73,9 @@ async function verify(checks: readonly Check[], flags: VerifyFlags): Promise<boo
   const failed = new Set((last?.failed ?? []).filter((name) => isRerun || !selected.includes(name)));
   // A run of other checks must not replace the seed with which a check has failed.
   const recordedSeed = seed === 0 && last?.unpassed.some((name) => !selected.includes(name)) ? last.seed : seed;
-  const save = (): void =>
-    writeRunRecord(recordPathOf(since), { seed: recordedSeed, unpassed: [...unpassed], failed: [...failed] });
+  const save = (): void => {
+    if (!areNarrowed) writeRunRecord(RECORD, { seed: recordedSeed, unpassed: [...unpassed], failed: [...failed] });
+  };
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => stop.abort());
   const failedNow: string[] = [];
@@ -110,6 +108,7 @@ async function verify(checks: readonly Check[], flags: VerifyFlags): Promise<boo
     return hasPassed;
   }
 
+  mkdirSync(OUTPUT_DIR, { recursive: true });
   save();
   if (seed !== 0) console.log(formatSeed(seed));
   await runChecks(sortLongestFirst(checks, recordedTimes), run, () => prepare(checks));
@@ -128,7 +127,9 @@ async function verify(checks: readonly Check[], flags: VerifyFlags): Promise<boo
   for (const failure of failedTests.slice(0, REPEATED_FAILURES_MAX)) console.log(failure.slice(0, REPEATED_CHARS_MAX));
   console.log(`of ${checks.length} checks, ${parts.join('; ')} (${formatElapsed(startedAtMs)})`);
   if (seed !== 0) console.log(formatSeed(seed));
-  console.log(`to continue: npm run verify -- --failed${since === undefined ? '' : ` --since ${since}`}`);
+  console.log(
+    areNarrowed ? 'to check a correction, run the same command again' : 'to continue: npm run verify -- --failed',
+  );
   return false;
 }
 

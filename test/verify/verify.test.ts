@@ -79,7 +79,7 @@ describe('the flags of npm run verify', () => {
   const checks = [check('a', 'shared'), check('b', 'shared', { set: 'release' }), check('c', 'shared')];
   const last = { seed: 7, unpassed: ['b', 'c'] };
   const parse = (line: string, record: typeof last | null = last) => {
-    const parsed = parseVerifyFlags(line.split(' ').filter(Boolean), checks, () => record);
+    const parsed = parseVerifyFlags(line.split(' ').filter(Boolean), checks, record);
     return parsed.ok ? `${parsed.value.selected.join('')} ${parsed.value.seed}` : parsed.error;
   };
 
@@ -99,7 +99,6 @@ describe('the flags of npm run verify', () => {
     assert.equal(parse('--since HEAD'), 'ac 0');
     assert.equal(parse('--since HEAD --set release'), 'b 0');
     assert.equal(parse('--since HEAD --only b'), 'b 0');
-    assert.equal(parse('--since HEAD --failed'), 'c 7');
   });
 
   test('a mistake in the flags is named', () => {
@@ -109,7 +108,8 @@ describe('the flags of npm run verify', () => {
     assert.equal(parse('--failed', null), '--failed needs an earlier run in this clone');
     assert.equal(parse('--seed 1 --fresh-seeds'), 'use either --seed or --fresh-seeds');
     assert.match(parse('--seed 1.5'), /^--seed 1.5: must be a whole number/);
-    assert.match(parse('--record --since HEAD'), /^--record needs whole checks/);
+    for (const line of ['--record --since HEAD', '--failed --since HEAD', '--failed --record'])
+      assert.equal(parse(line), 'use only one of --since, --failed and --record');
     assert.match(parse('--only'), /--only/);
   });
 });
