@@ -1,6 +1,6 @@
 /** This version opens the directory and the backup that each release has written, and continues on both. */
 import assert from 'node:assert/strict';
-import { mkdtempSync } from 'node:fs';
+import { cpSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, type TestContext, test } from 'node:test';
@@ -9,19 +9,24 @@ import { verifyState } from '../../src/node/recovery/verify-state.ts';
 import { ELECTION_TIMEOUT_MAX_MS } from '../../src/node/replication/limits.ts';
 import { readIdentity } from '../../src/store/data-directory.ts';
 import { recomputeStateHash, verifyStateFile } from '../../src/store/state/projection-verify.ts';
-import { STORE_FORMAT_VERSION } from '../../src/store/store-format.ts';
+import { STORE_FORMAT_VERSION, selectStoreFormatVersion } from '../../src/store/store-format.ts';
 import { groupPaths } from '../../src/store/store-layout.ts';
 import { createTestServer, type TestServer } from '../api/http/test-server.ts';
+import { entryVersionOf } from '../checks/released/checkout.ts';
 import { readRuns } from '../checks/released/stored-runs.ts';
 import { runCliInProcess } from '../cli/cli-harness.ts';
-import { YEARLY_TASK } from '../harness/client.ts';
+import { createTask, YEARLY_TASK } from '../harness/client.ts';
+import { openInProcessCluster } from '../harness/nats-cluster.ts';
 import { createShiftableClock, startReadyNode } from '../harness/running-node.ts';
 import type { Sink } from '../harness/sink.ts';
 import { until } from '../harness/wait.ts';
 import { countOverflowPages } from '../store/large-runs.ts';
+import { openNatsNetwork } from '../transport/nats-network.ts';
 import { CRON_TIMEOUTS } from './releases/cron-timeouts.ts';
-import { type Fixture, openTarget, pathsIn, unpack } from './releases/fixtures.ts';
+import { type Fixture, openTarget, unpack } from './releases/fixtures.ts';
+import { KILLED_CLUSTERS, MEMBERS } from './releases/killed-cluster.ts';
 import { LARGE_RESULTS } from './releases/large-results.ts';
+import { pathsIn } from './releases/single-node.ts';
 import { VARIED_HISTORIES } from './releases/varied-history.ts';
 
 let target: Sink;
@@ -30,10 +35,15 @@ before(async () => {
 });
 after(() => target.close());
 
-/** Unpacks a fixture, and restores its backup into a second directory. */
-async function open<Facts>(t: TestContext, fixture: Fixture<Facts>) {
+function createFolder(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'xcron-release-data-'));
   t.after(() => removeOwn(folder));
+  return folder;
+}
+
+/** Unpacks a fixture, and restores its backup into a second directory. */
+async function open<Facts>(t: TestContext, fixture: Fixture<Facts>) {
+  const folder = createFolder(t);
   const manifest = unpack(fixture, folder);
   const { dataDirectory: upgraded, backup } = pathsIn(folder);
   const restored = join(folder, 'restored');
@@ -129,3 +139,40 @@ test(`recurring tasks from createTask of ${CRON_TIMEOUTS.commit} still run, and 
     }
   });
 });
+
+for (const fixture of KILLED_CLUSTERS)
+  test(`a cluster of ${fixture.commit} refuses a rolling upgrade, and upgrades without one member`, async (t) => {
+    const folder = createFolder(t);
+    const { facts } = unpack(fixture, folder);
+    const cluster = await openInProcessCluster([]);
+    t.after(() => cluster.close());
+    for (const nodeId of MEMBERS) cpSync(join(folder, nodeId), cluster.directoryOf(nodeId), { recursive: true });
+    const formatOf = (nodeId: string) => readIdentity(cluster.directoryOf(nodeId))?.format;
+    const featureLevel = entryVersionOf(fixture.commit);
+
+    // This transport stands in for n3 while it still runs the release.
+    const first = await cluster.startUntilListening('n1', {});
+    const network = await openNatsNetwork(cluster.nats);
+    t.after(() => network.close());
+    const { clusterId, instance } = readIdentity(cluster.directoryOf('n3'));
+    const versions = { level: featureLevel, admit: () => true };
+    const old = await network.join('n3', { instance, clusterId: () => clusterId, versions });
+    await until(() => {
+      old.broadcast({ state: 'member', nodeId: 'n3', instance, clusterId });
+      return first.output().includes('the older xcron on n3');
+    }, first.output);
+    assert.match(first.output(), /Stop all nodes and start them on this version/);
+    assert.equal(formatOf('n1'), selectStoreFormatVersion({ featureLevel }), 'n1 can still be rolled back');
+    await old.close();
+
+    const countRequests = (): number => target.received.filter(({ taskId }) => taskId === facts.taskId).length;
+    const sentBefore = countRequests();
+    const second = await cluster.start('n2');
+    await until(() => countRequests() > sentBefore && formatOf('n2') === STORE_FORMAT_VERSION, second.output);
+    const withVariables = { ...YEARLY_TASK, variables: 'url', callback: { url: `${target.url}/\${run.date}` } };
+    await createTask(second.url, withVariables);
+    const late = await cluster.start('n3');
+    await until(() => formatOf('n3') === STORE_FORMAT_VERSION, late.output);
+    for (const nodeId of MEMBERS) await cluster.kill(nodeId, 'SIGTERM');
+    for (const nodeId of MEMBERS) await assertReplays(cluster.directoryOf(nodeId));
+  });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { sendJson } from '../../harness/client.ts';
 import type { Fixture } from './fixtures.ts';
+import { writeOnSingleNode } from './single-node.ts';
 
 /** The schedules, each with the timeout that the release gives it. Only the frequent ones are due during a test. */
 const SCHEDULES = [
@@ -16,7 +17,7 @@ type CronTask = (typeof SCHEDULES)[number] & { readonly path: string };
 export const CRON_TIMEOUTS: Fixture<readonly CronTask[]> = {
   name: 'cron-timeouts',
   commit: 'ad36193a',
-  write: ({ url, target }) =>
+  write: writeOnSingleNode(({ url, target }) =>
     Promise.all(
       SCHEDULES.map(async (schedule) => {
         const { data } = await sendJson<{ readonly data: { readonly task_id: string } }>(
@@ -30,4 +31,5 @@ export const CRON_TIMEOUTS: Fixture<readonly CronTask[]> = {
         return { ...schedule, path };
       }),
     ),
+  ),
 };

@@ -1,4 +1,4 @@
-/** The archives in `test/fixtures/releases`. Each has a data directory and its backup, as a release has written them. */
+/** The archives in `test/fixtures/releases`. Each has data that the program of a release has written. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -10,19 +10,22 @@ import { ROOT } from '../../support/project-files.ts';
 /** The stored tasks call this port. It lies below those that other tests get (`test/harness/ports.ts`). */
 const TARGET_PORT = 19_473;
 
-/** A node of a release, on an empty directory. */
-export interface ReleasedNode {
-  readonly url: string;
+/** An installed release. */
+export interface Release {
+  /** The path of its CLI. */
+  readonly program: string;
   readonly checkout: string;
   readonly entryVersion: number;
   readonly target: Sink;
+  /** An empty folder, whose content becomes the archive. */
+  readonly folder: string;
 }
 
 export interface Fixture<Facts> {
   readonly name: string;
   readonly commit: string;
-  /** Makes the node store its data. Resolves to what a test must know about that data. */
-  write(node: ReleasedNode): Promise<Facts>;
+  /** Makes the release store its data. Resolves to what a test must know about that data. */
+  write(release: Release): Promise<Facts>;
 }
 
 export interface Manifest<Facts> {
@@ -33,24 +36,18 @@ export interface Manifest<Facts> {
 export const archiveOf = ({ name }: Pick<Fixture<unknown>, 'name'>): string =>
   join(ROOT, 'test/fixtures/releases', `${name}.tgz`);
 
-/** The content of an archive. */
-const ENTRIES = { dataDirectory: 'n1', backup: 'xcron.backup', manifest: 'manifest.json' } as const;
-
-export const pathsIn = (folder: string) => ({
-  dataDirectory: join(folder, ENTRIES.dataDirectory),
-  backup: join(folder, ENTRIES.backup),
-});
+const MANIFEST = 'manifest.json';
 
 export function pack<Facts>(fixture: Fixture<Facts>, folder: string, manifest: Manifest<Facts>): void {
-  writeFileSync(join(folder, ENTRIES.manifest), JSON.stringify(manifest));
+  writeFileSync(join(folder, MANIFEST), JSON.stringify(manifest));
   const ownerFlags = ['--owner=0', '--group=0', '--numeric-owner'];
-  execFileSync('tar', ['-czf', archiveOf(fixture), ...ownerFlags, '-C', folder, ...Object.values(ENTRIES)]);
+  execFileSync('tar', ['-czf', archiveOf(fixture), ...ownerFlags, '-C', folder, '.']);
 }
 
 export function unpack<Facts>(fixture: Fixture<Facts>, folder: string): Manifest<Facts> {
   assert.ok(existsSync(archiveOf(fixture)), `${fixture.name} has no fixture: run "npm run keep-releases"`);
   execFileSync('tar', ['-xzf', archiveOf(fixture), '-C', folder]);
-  return JSON.parse(readFileSync(join(folder, ENTRIES.manifest), 'utf8'));
+  return JSON.parse(readFileSync(join(folder, MANIFEST), 'utf8'));
 }
 
 /** Starts the target of the stored tasks. The tests of another checkout may hold its port for a while. */

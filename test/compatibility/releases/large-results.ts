@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { JobRun } from '../../../src/client/client.ts';
 import type { Fixture } from './fixtures.ts';
+import { writeOnSingleNode } from './single-node.ts';
 
 const RESULT_CHARS = [10, 500, 1_000, 2_100, 8_000];
 
@@ -9,7 +10,7 @@ const RESULT_CHARS = [10, 500, 1_000, 2_100, 8_000];
 export const LARGE_RESULTS: Fixture<{ readonly runCount: number }> = {
   name: 'large-results',
   commit: '33c9af71',
-  async write({ url, checkout }) {
+  write: writeOnSingleNode(async ({ url, checkout }) => {
     const { connect, defineJob } = await import(pathToFileURL(join(checkout, 'src/client/client.ts')).href);
     const repeat = defineJob('repeat', { run: ({ data }: JobRun<number>) => 'é'.repeat(data) });
     const app = connect({ url }).app('shop', { repeat });
@@ -18,5 +19,5 @@ export const LARGE_RESULTS: Fixture<{ readonly runCount: number }> = {
       worker.stop(),
     );
     return { runCount: RESULT_CHARS.length };
-  },
+  }),
 };

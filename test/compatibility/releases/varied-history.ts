@@ -5,7 +5,8 @@ import { type CallOptions, call } from '../../harness/call.ts';
 import { YEARLY_TASK } from '../../harness/client.ts';
 import { DISTANT_CRON } from '../../harness/schedules.ts';
 import { until } from '../../harness/wait.ts';
-import type { Fixture, ReleasedNode } from './fixtures.ts';
+import type { Fixture } from './fixtures.ts';
+import { type ReleasedNode, writeOnSingleNode } from './single-node.ts';
 
 const EVERY_SECOND = '* * * * * *';
 const ACTIVE_FIELDS = { jitter: '1s', except: ['2099-12-24'], expect: { within: '1h' } };
@@ -21,7 +22,7 @@ interface History {
 export const VARIED_HISTORIES: readonly Fixture<History>[] = RELEASED_VERSIONS.map(({ commit }) => ({
   name: `history-${commit}`,
   commit,
-  write: writeVariedHistory,
+  write: writeOnSingleNode(writeVariedHistory),
 }));
 
 /**

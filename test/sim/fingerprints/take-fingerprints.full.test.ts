@@ -4,7 +4,21 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { removeOwn } from '../../../ops/tools/remove-own.mjs';
+import { SIMULATIONS } from './simulations.ts';
 import { listDifferences, PRINT_PROGRAM, takeFingerprints } from './take-fingerprints.ts';
+
+// The check `fingerprints` repeats every simulation. These cover the scheduler alone, the sender and workers.
+for (const name of [
+  'outages, seed 1',
+  'outages, seed 2',
+  'named limit, new leader',
+  'stream, silent host',
+  'workers, groups',
+])
+  test(`the simulation "${name}" has the same fingerprint twice`, async () => {
+    const simulate = SIMULATIONS[name] ?? assert.fail('there is no such simulation');
+    assert.deepEqual(await simulate(), await simulate());
+  });
 
 test('a changed, failed, added or removed simulation is a difference', () => {
   const toLines = (hashes: Record<string, string | null>) =>

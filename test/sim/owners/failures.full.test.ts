@@ -18,7 +18,7 @@ test('a failing task alerts once, with every period, overlap and outcome', async
   assert.deepEqual(await simulateFailures({ ...ONE_NODE, tasks: SCHEDULES.flatMap(combine) }), []);
 });
 
-thoroughTest('a task that fails every five seconds alerts once, with every overlap and outcome', async () => {
+test('a task that fails every five seconds alerts once, with every overlap and outcome', async () => {
   assert.deepEqual(await simulateFailures({ ...ONE_NODE, minutes: 65, tasks: combine('*/5 * * * * *') }), []);
 });
 
