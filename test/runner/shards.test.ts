@@ -8,14 +8,12 @@ import { readDurations } from './durations.ts';
 import { countProcesses, planShards } from './shards.ts';
 import { findNeededTools, isCheck, isInFullTier } from './tiers.ts';
 
-test('every file is in one shard, and two cores get three shards that are balanced by duration', () => {
+test('every file is in one shard, and the shards are balanced by duration', () => {
   const durations = new Map(Object.entries({ a: 9, b: 5, c: 4, d: 3, e: 3, f: 3, deleted: 50 }));
-  assert.deepEqual(planShards(['new', ...'fedcba'], durations, countProcesses(2)), [
-    ['a'],
-    ['b', 'e', 'new'],
-    ['c', 'd', 'f'],
-  ]);
+  assert.deepEqual(planShards(['new', ...'fedcba'], durations, 3), [['a'], ['b', 'e', 'new'], ['c', 'd', 'f']]);
 });
+
+test('a core gets two processes, up to a limit', () => assert.deepEqual([1, 2, 16].map(countProcesses), [2, 4, 6]));
 
 test('much work is split into further rounds of shards, so that no process runs for long', () => {
   const durations = new Map([...'abcdef'].map((file) => [file, 300]));

@@ -13,8 +13,11 @@ const UNRECORDED_SECONDS = 0.2;
  */
 const SHARD_SECONDS_MAX = 400;
 
-/** One extra process uses the time in which the others wait. More would starve the nodes that the tests start. */
-export const countProcesses = (cores: number): number => Math.min(cores + 1, PROCESSES_MAX);
+/**
+ * Tests of real nodes wait for about half of their time, so two processes fill a core. More would starve the nodes that
+ * the tests start.
+ */
+export const countProcesses = (cores: number): number => Math.min(2 * cores, PROCESSES_MAX);
 
 /** Gives each file, longest first, to the shard that has the least work so far. `processes` shards run at a time. */
 export function planShards(files: readonly string[], durations: Durations, processes: number): readonly Shard[] {
