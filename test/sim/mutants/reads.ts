@@ -25,13 +25,17 @@ export const READ_MUTANTS: readonly Mutant[] = [
     'ackedRound ?? 0) >= round)',
     'ackedRound ?? 0) > 0)',
   ),
-  mutant(
-    'a read joins a round that runs',
-    'known bug 19',
-    READ_INDEX_FILE,
-    '  else leading.reads.waiting.push(incomingReads);',
-    '  else if (leading.reads.confirming !== null) (leading.reads.confirming.batches as ReadIndexBatch[]).push(incomingReads);\n  else leading.reads.waiting.push(incomingReads);',
-  ),
+  {
+    ...mutant(
+      'a read joins a round that runs',
+      'known bug 19',
+      READ_INDEX_FILE,
+      '  else leading.reads.waiting.push(incomingReads);',
+      '  else if (leading.reads.confirming !== null) (leading.reads.confirming.batches as ReadIndexBatch[]).push(incomingReads);\n  else leading.reads.waiting.push(incomingReads);',
+    ),
+    // None of the first 600 seeds catches this.
+    script: 'test/raft/bugs-reads.test.ts',
+  },
   mutant(
     'a read shows a state that is not there yet',
     'known bug 18',
