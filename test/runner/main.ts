@@ -44,7 +44,6 @@ const RUNNER_FLAG = /^--(?:experimental-)?test-/;
 /** Without its value, such a flag would consume the first test file. */
 const VALUED_RUNNER_FLAG = /^--test-(?:(?:name|skip)-pattern|timeout|concurrency|reporter|shard)$/;
 const QUIET_REPORTER_FLAG = `--test-reporter=${import.meta.resolve('./quiet-reporter.ts')}`;
-const PROCESSES = countProcesses(availableParallelism());
 const PROGRESS_INTERVAL_MS = 15_000;
 /** The timeout of a file and of each of its tests. It only ends a hang. */
 const FILE_MS_MAX = 3_000_000;
@@ -165,6 +164,10 @@ function formatLeftOut(count: number): string {
   return `left out ${count} *${FULL_TIER_SUFFIX} ${count === 1 ? 'file' : 'files'} (slow, or needing Linux, NATS, Chromium or Python): add --full, or use "npm run test:full"`;
 }
 
+function processesOf(suite: Suite): number {
+  return countProcesses(availableParallelism(), suite);
+}
+
 function timeoutMsOf(suite: Suite): number {
   return suite === 'thorough' ? THOROUGH_FILE_MS_MAX : FILE_MS_MAX;
 }
@@ -188,7 +191,7 @@ async function runInShards(run: TestRun, files: readonly string[], isRecording: 
   const passedList = join(paths.shards, 'passed.txt');
   const durations = readDurations(paths.durations);
   const fileMsMax = timeoutMsOf(run.suite);
-  const shardFiles = planShards(files, durations, PROCESSES).map((shard, at) => {
+  const shardFiles = planShards(files, durations, processesOf(run.suite)).map((shard, at) => {
     const path = join(paths.shards, `shard-${at + 1}.test.mjs`);
     const [module, ...args] = [import.meta.resolve('./shard-process.ts'), shard, measured, journal].map((one) =>
       JSON.stringify(one),
@@ -232,7 +235,7 @@ function runTests(run: TestRun, files: readonly string[]): Promise<number> {
     YOUNG_GENERATION_FLAG,
     '--test',
     ...(run.runnerFlags.some((flag) => flag.startsWith('--test-reporter=')) ? [] : [QUIET_REPORTER_FLAG]),
-    `--test-concurrency=${PROCESSES}`,
+    `--test-concurrency=${processesOf(run.suite)}`,
     `--test-timeout=${timeoutMsOf(run.suite)}`,
     ...(run.suite === 'thorough' ? ['--test-only'] : []),
     ...(run.hasCoverage ? COVERAGE_FLAGS : []),

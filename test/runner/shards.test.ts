@@ -13,7 +13,11 @@ test('every file is in one shard, and the shards are balanced by duration', () =
   assert.deepEqual(planShards(['new', ...'fedcba'], durations, 3), [['a'], ['b', 'e', 'new'], ['c', 'd', 'f']]);
 });
 
-test('a core gets two processes, up to a limit', () => assert.deepEqual([1, 2, 16].map(countProcesses), [2, 4, 6]));
+test('a core gets two processes, up to a limit, and the quick tier fewer', () => {
+  const countFor = (suite) => [1, 2, 16].map((cores) => countProcesses(cores, suite));
+  assert.deepEqual(countFor('full-only'), [2, 4, 6]);
+  assert.deepEqual(countFor('quick'), [2, 3, 6]);
+});
 
 test('much work is split into further rounds of shards, so that no process runs for long', () => {
   const durations = new Map([...'abcdef'].map((file) => [file, 300]));

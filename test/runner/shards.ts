@@ -1,4 +1,5 @@
 import type { Durations } from './durations.ts';
+import type { Suite } from './tiers.ts';
 
 /** Test files that share a process, because loading the modules costs each process seconds of CPU time. */
 export type Shard = readonly string[];
@@ -14,10 +15,11 @@ const UNRECORDED_SECONDS = 0.2;
 const SHARD_SECONDS_MAX = 400;
 
 /**
- * Tests of real nodes wait for about half of their time, so two processes fill a core. More would starve the nodes that
- * the tests start.
+ * The slow tests run real nodes, and wait for about half of their time, so two processes fill a core. More would starve
+ * those nodes. The quick tier hardly waits, and each further process would load the modules again.
  */
-export const countProcesses = (cores: number): number => Math.min(2 * cores, PROCESSES_MAX);
+export const countProcesses = (cores: number, suite: Suite): number =>
+  Math.min(suite === 'quick' ? cores + 1 : 2 * cores, PROCESSES_MAX);
 
 /** Gives each file, longest first, to the shard that has the least work so far. `processes` shards run at a time. */
 export function planShards(files: readonly string[], durations: Durations, processes: number): readonly Shard[] {
