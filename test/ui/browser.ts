@@ -38,7 +38,8 @@ export async function openPage(
   url: string,
   options: Parameters<Browser['newContext']>[0] = {},
 ): Promise<WatchedPage> {
-  const context: BrowserContext = await browser.newContext({ viewport: DESKTOP, ...options });
+  // The pages show times in the browser's zone, which would otherwise be that of the machine.
+  const context: BrowserContext = await browser.newContext({ viewport: DESKTOP, timezoneId: 'UTC', ...options });
   t.after(() => context.close());
   const page = await context.newPage();
   // The timeout only ends a test that would otherwise hang.
