@@ -15,9 +15,7 @@ export const KILLED_CLUSTERS: readonly Fixture<{ readonly taskId: string }>[] = 
     commit,
     async write({ program, target, folder }) {
       await using cleanup = new AsyncDisposableStack();
-      // The earliest releases refuse the settings that they do not know.
-      const environment = { XCRON_ELECTION_TIMEOUT: undefined, XCRON_STOP_TIMEOUT: undefined };
-      const cluster = cleanup.adopt(await openNatsCluster(MEMBERS, environment, [], program), (one) => one.close());
+      const cluster = cleanup.adopt(await openNatsCluster(MEMBERS, {}, [], program), (one) => one.close());
       const task = { schedule: '* * * * * *', callback: { url: target.url } };
       const { taskId } = await createTask(cluster.node('n1').url, task);
       await until(

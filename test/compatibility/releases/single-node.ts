@@ -20,9 +20,7 @@ export const writeOnSingleNode =
   async (release) => {
     const { program, folder } = release;
     const { dataDirectory, backup } = pathsIn(folder);
-    // The earliest releases refuse the settings that they do not know.
-    const environment = { XCRON_STOP_TIMEOUT: undefined };
-    const node = await startNodeProcess(dataDirectory, { program, environment, flags: ['--node-id', 'n1'] });
+    const node = await startNodeProcess(dataDirectory, { program, flags: ['--node-id', 'n1'] });
     const facts = await work({ ...release, url: node.url }).finally(async () =>
       assert.equal(await node.kill('SIGTERM'), 0, node.output()),
     );
