@@ -20,9 +20,9 @@ import {
  */
 export const BULLMQ_PACKAGES = ['bullmq@6.9.0', 'ioredis@5'];
 const WORKER_FLAG = '--work';
-const CONCURRENCY = 64;
+export const BULLMQ_CONCURRENCY = 64;
 const YEAR_MS = 365 * 86_400_000;
-const RETRIES = { attempts: 5, backoff: { type: 'exponential', delay: 1_000 } };
+export const BULLMQ_RETRIES = { attempts: 5, backoff: { type: 'exponential', delay: 1_000 } };
 
 if (process.argv[2] === WORKER_FLAG) await runQueueProcess(process.argv[3] ?? '', Number(process.argv[4]));
 
@@ -55,7 +55,7 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
   let pool: Pool | null = null;
   const call = async ({ url, body }: JobBatch): Promise<void> => {
     const { origin, pathname } = new URL(url);
-    pool ??= new Pool(origin, { connections: CONCURRENCY, pipelining: 1 });
+    pool ??= new Pool(origin, { connections: BULLMQ_CONCURRENCY, pipelining: 1 });
     const headers = { 'content-type': 'application/json' };
     const { statusCode, body: response } = await pool.request({
       path: pathname,
@@ -68,12 +68,12 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
   };
   await new Worker<JobBatch>('calls', ({ data }) => call(data), {
     connection,
-    concurrency: CONCURRENCY,
+    concurrency: BULLMQ_CONCURRENCY,
   }).waitUntilReady();
 
   const addOne = (number: number): Promise<unknown> => {
     const data = { url: `http://127.0.0.1:9/orders/${number}`, body: '{"report":"daily","n":1}' };
-    return queue.add('call', data, { ...RETRIES, delay: YEAR_MS + number * 1_000 });
+    return queue.add('call', data, { ...BULLMQ_RETRIES, delay: YEAR_MS + number * 1_000 });
   };
 
   serveCommands((command: QueueCommand) => {
@@ -81,7 +81,7 @@ async function runQueueProcess(folder: string, port: number): Promise<void> {
     const { url, body, dueAtMs, count } = command;
     let id = 0;
     return addInBatches(count, (size) => {
-      const opts = { ...RETRIES, delay: dueAtMs - Date.now() };
+      const opts = { ...BULLMQ_RETRIES, delay: dueAtMs - Date.now() };
       const createJob = () => ({ name: 'call', data: { url: `${url}/${id++}`, body }, opts });
       return queue.addBulk(Array.from({ length: size }, createJob));
     });

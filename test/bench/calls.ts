@@ -1,8 +1,11 @@
 import { fork } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
+import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
 import { pathOf, readRequests } from '../faults/http-parser.ts';
-import type { KeyAndCertificate } from '../node/delivery/http/self-signed.ts';
+import { createSelfSigned, type KeyAndCertificate } from '../node/delivery/http/self-signed.ts';
+import { createTempDir } from './own-servers.ts';
 
 /**
  * The target of all callbacks, in a separate process. A callback's path starts with its due time, so that lateness is measured
@@ -66,6 +69,16 @@ function receive(tls: KeyAndCertificate | null): void {
 export function createUrlSequence({ origin }: BenchTarget): (dueAtMs: number) => string {
   let id = 0;
   return (dueAtMs) => `${origin}/${dueAtMs}/${id++}`;
+}
+
+/** Creates a certificate that the processes which start later trust. */
+export function trustCertificate(cleanup: AsyncDisposableStack, dnsName: string): KeyAndCertificate {
+  const tls = createSelfSigned(dnsName);
+  const file = join(createTempDir(cleanup, 'certificate'), 'target.pem');
+  writeFileSync(file, tls.cert);
+  process.env.NODE_EXTRA_CA_CERTS = file;
+  cleanup.defer(() => void delete process.env.NODE_EXTRA_CA_CERTS);
+  return tls;
 }
 
 /** With `tls`, a certificate for `localhost`, the target uses HTTPS. */

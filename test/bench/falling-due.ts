@@ -7,6 +7,16 @@ import { BULK_BATCH_SIZE } from './queue-process.ts';
 export const BODY = { hello: 'world', n: 12345 };
 export const YEAR_MS = 365 * 86_400_000;
 
+export async function postTasks(node: Pick<NodeProcess, 'port'>, tasks: readonly object[]): Promise<void> {
+  const { statusCode, body } = await request(`http://127.0.0.1:${node.port}/v1/tasks/bulk`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ tasks }),
+  });
+  const response = await body.text();
+  if (statusCode !== 200 || response.includes('"refused"')) throw new Error(`not created: ${response.slice(0, 500)}`);
+}
+
 /** Creates tasks with due times `intervalMs` apart, rounded up to `precisionMs`, and resolves to the number created per second. */
 export async function createBulkTasks(
   node: Pick<NodeProcess, 'port'>,
@@ -22,13 +32,7 @@ export async function createBulkTasks(
       const dueMs = Math.ceil((dueAtMs + (from + at) * intervalMs) / precisionMs) * precisionMs;
       return { schedule: new Date(dueMs).toISOString(), callback: { url: url(dueMs), body: BODY } };
     });
-    const { statusCode, body } = await request(`http://127.0.0.1:${node.port}/v1/tasks/bulk`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ tasks }),
-    });
-    const response = await body.text();
-    if (statusCode !== 200 || response.includes('"refused"')) throw new Error(`not created: ${response.slice(0, 500)}`);
+    await postTasks(node, tasks);
   }
   return (count * 1_000) / (performance.now() - startedAtMs);
 }

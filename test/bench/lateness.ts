@@ -1,14 +1,11 @@
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { ensureSystemTools, localMachine, NATS_SERVER } from '../../ops/tools/system-tools.ts';
 import { BACKUP_FILES_MAX } from '../../src/node/recovery/limits.ts';
 import type { NodeProcess } from '../harness/node-process.ts';
-import { createSelfSigned } from '../node/delivery/http/self-signed.ts';
-import { type BenchTarget, startTarget } from './calls.ts';
+import { type BenchTarget, startTarget, trustCertificate } from './calls.ts';
 import { createBulkTasks, createDueSoon, YEAR_MS } from './falling-due.ts';
 import { readMetric } from './measuring.ts';
-import { createTempDir, startBenchCluster, startBenchNode } from './own-servers.ts';
+import { startBenchCluster, startBenchNode } from './own-servers.ts';
 
 /** Measures callback lateness after a warm-up: undisturbed, or during an import, backups and the leader's death. */
 const PER_SECOND = 500;
@@ -65,16 +62,6 @@ const LABELS: Readonly<Record<Load['precisionMs'], string>> = {
   5000: '500 at once, over HTTPS',
 };
 
-/** Starts an HTTPS target, whose certificate the nodes that start later trust. */
-function startHttpsTarget(cleanup: AsyncDisposableStack): Promise<BenchTarget> {
-  const tls = createSelfSigned('localhost');
-  const file = join(createTempDir(cleanup, 'certificate'), 'target.pem');
-  writeFileSync(file, tls.cert);
-  process.env.NODE_EXTRA_CA_CERTS = file;
-  cleanup.defer(() => void delete process.env.NODE_EXTRA_CA_CERTS);
-  return startTarget(cleanup, tls);
-}
-
 async function measure(nodes: readonly NodeProcess[], target: BenchTarget, load: Load, disturb?: Disturbance) {
   const [leader] = nodes as [NodeProcess];
   const { perSecond, seconds, precisionMs } = load;
@@ -98,7 +85,7 @@ export async function benchLateness(isDisturbed: boolean): Promise<void> {
   for (const start of [startBenchNode, startBenchCluster]) {
     await using cleanup = new AsyncDisposableStack();
     const target = await startTarget(cleanup);
-    const httpsTarget = await startHttpsTarget(cleanup);
+    const httpsTarget = await startTarget(cleanup, trustCertificate(cleanup, 'localhost'));
     const nodes = await start(cleanup);
     const perSecond = nodes.length > 1 ? CLUSTER_PER_SECOND : PER_SECOND;
     const load: Load = { perSecond, seconds: SECONDS, precisionMs: 1 };

@@ -5,6 +5,7 @@ import { benchCore } from './core.ts';
 import { benchCreate } from './create.ts';
 import { benchDependencies } from './dependencies.ts';
 import { benchHistory } from './history.ts';
+import { benchHosts } from './hosts.ts';
 import { benchIdle } from './idle.ts';
 import { benchJobCpu } from './job-cpu.ts';
 import { benchLateness } from './lateness.ts';
@@ -24,12 +25,12 @@ import { benchWorkers } from './workers.ts';
 /**
  * `npm run bench` runs all benchmarks, and `npm run bench -- create` runs one. Each figure is printed with a reference:
  * an upper bound measured in the same run, or a goal. `npm run bench -- peers --bulk` prints only the rows about bulk
- * creation. All arguments after `aging`, `backlog`, `idle`, `job-cpu`, `requests`, `scale`, `soak` or `workers` go to
+ * creation. All arguments after `aging`, `backlog`, `hosts`, `idle`, `job-cpu`, `requests`, `scale`, `soak` or `workers` go to
  * that benchmark. `--one-node` and `--three-nodes` select the topology of `retries`, and `peers` accepts the first.
  */
 const ONLY_BULK_FLAG = '--bulk';
 const args = process.argv.slice(2);
-const WITH_OPTIONS = ['aging', 'backlog', 'idle', 'job-cpu', 'requests', 'scale', 'soak', 'workers'];
+const WITH_OPTIONS = ['aging', 'backlog', 'hosts', 'idle', 'job-cpu', 'requests', 'scale', 'soak', 'workers'];
 const optionsIndex = args.findIndex((arg) => WITH_OPTIONS.includes(arg)) + 1;
 const options = optionsIndex > 0 ? args.splice(optionsIndex) : [];
 const optionsOf = (name: string): readonly string[] => (args.at(-1) === name ? options : []);
@@ -47,6 +48,7 @@ const benches: Readonly<Record<string, () => void | Promise<void>>> = {
   aging: () => benchAging(optionsOf('aging')),
   dependencies: benchDependencies,
   history: benchHistory,
+  hosts: () => benchHosts(optionsOf('hosts')),
   idle: () => benchIdle(optionsOf('idle')),
   backlog: () => benchBacklog(optionsOf('backlog')),
   retries: () => benchRetries(args),

@@ -86,19 +86,26 @@ export async function startBenchNode(
   return [await startNodeIn(cleanup, createTempDir(cleanup, 'node'), [], program, environment)];
 }
 
-/** Starts three nodes and returns them with the leader first. */
-export async function startBenchCluster(
+/** Returns a function that starts three nodes, always on the same directories, and returns them with the leader first. */
+export async function openBenchCluster(
   cleanup: AsyncDisposableStack,
   program = LAUNCHER,
   moreFlags: readonly string[] = [],
-): Promise<readonly NodeProcess[]> {
+): Promise<() => Promise<readonly NodeProcess[]>> {
   // Benchmarks measure the default election timeout.
   const cluster = await openNatsCluster([], { XCRON_ELECTION_TIMEOUT: undefined, ...process.env }, [], program);
   registerCleanup(cleanup, dirname(cluster.directoryOf('n1')), cluster.close);
   registerCleanup(cleanup, cluster.nats.pid, cluster.close);
   const names = ['n1', 'n2', 'n3'];
-  const nodes = await Promise.all(names.map((name) => cluster.start(name, ['--peers', names.join(','), ...moreFlags])));
-  for (const node of nodes) registerCleanup(cleanup, node.pid, () => node.kill('SIGKILL'));
-  const leader = cluster.node(await cluster.leader());
-  return [leader, ...nodes.filter((node) => node !== leader)];
+  const flags = ['--peers', names.join(','), ...moreFlags];
+  return async () => {
+    const nodes = await Promise.all(names.map((name) => cluster.start(name, flags)));
+    for (const node of nodes) registerCleanup(cleanup, node.pid, () => node.kill('SIGKILL'));
+    const leader = cluster.node(await cluster.leader());
+    return [leader, ...nodes.filter((node) => node !== leader)];
+  };
 }
+
+export const startBenchCluster = async (
+  ...args: Parameters<typeof openBenchCluster>
+): Promise<readonly NodeProcess[]> => (await openBenchCluster(...args))();

@@ -57,8 +57,8 @@ export async function startQueueProcess<Command extends object = QueueCommand>(
   };
 }
 
-export function serveCommands(accept: (command: QueueCommand) => Promise<number>): void {
-  process.on('message', async (command: QueueCommand) => {
+export function serveCommands<Command = QueueCommand>(accept: (command: Command) => Promise<number>): void {
+  process.on('message', async (command: Command) => {
     const startedAtMs = performance.now();
     const count = await accept(command);
     process.send?.((count * 1_000) / (performance.now() - startedAtMs));

@@ -1,0 +1,30 @@
+/** The callbacks of one cell of `hosts`. All are due at one instant, and go to the hosts in turn. */
+export interface Burst {
+  readonly hosts: number;
+  readonly due: number;
+  /** How long each host takes to answer. */
+  readonly answerMs: number;
+  /** How many further hosts accept a connection and never complete the handshake. Their callbacks are not measured. */
+  readonly hanging: number;
+  readonly delivery: 'at_least_once' | 'at_most_once';
+}
+
+/** A burst with its due time, and the ports of the process that plays all hosts. */
+export interface PlannedBurst extends Burst {
+  readonly dueAtMs: number;
+  readonly port: number;
+  readonly hangingPort: number;
+}
+
+/** One certificate covers all hosts. Names under `localhost` are loopback addresses without a lookup (RFC 6761 §6.3). */
+export const DOMAIN = 'hosts.localhost';
+export const ADDRESS = '::1';
+export const SECRET = 'dGhlIHNlY3JldCBvZiBhIGJlbmNobWFyayB0YXJnZXQ=';
+
+/** Lists the URLs in the order of creation. A hanging host gets as many callbacks as any other. */
+export function listUrls({ hosts, due, answerMs, hanging, dueAtMs, port, hangingPort }: PlannedBurst): string[] {
+  return Array.from({ length: due + Math.ceil(due / hosts) * hanging }, (_, id) => {
+    const host = id % (hosts + hanging);
+    return `https://h${host}.${DOMAIN}:${host < hosts ? port : hangingPort}/${dueAtMs}/after-${answerMs}-ms/${id}`;
+  });
+}
