@@ -2,15 +2,12 @@ import type { Clock, Timer } from '../../lib/base/clock.ts';
 import { addToCount } from '../../lib/collections/count-map.ts';
 import { YoungGenerationMap } from '../../lib/collections/young-map.ts';
 import type { Sender } from './http/sender.ts';
-import { HERD_CONNECT_AHEAD_MS, HERD_CONNECTIONS_MAX, HERD_SIZE_MIN } from './limits.ts';
+import { HERD_CONNECT_AHEAD_MS, HERD_CONNECTIONS, HERD_SIZE_MIN } from './limits.ts';
 
 /** The preclaimed HTTPS callbacks that are due at the same instant. */
 interface Herd {
   size: number;
   readonly sizeByOrigin: Map<string, number>;
-  /** The early connections that each origin has got, and those that are left. */
-  readonly grantedByOrigin: Map<string, number>;
-  ungranted: number;
   timer: Timer | null;
 }
 
@@ -27,7 +24,7 @@ export class HerdTracker {
   }
 
   add(dueAtMs: number, origin: string): void {
-    const herd = this.#herds.get(dueAtMs) ?? createHerd();
+    const herd = this.#herds.get(dueAtMs) ?? { size: 0, sizeByOrigin: new Map(), timer: null };
     this.#herds.set(dueAtMs, herd);
     herd.size += 1;
     addToCount(herd.sizeByOrigin, origin, 1);
@@ -51,27 +48,13 @@ export class HerdTracker {
     for (const { timer } of this.#herds.values()) timer?.cancel();
   }
 
-  /** Divides the connections among the origins, largest first. It runs again if more preclaims join the herd. */
+  /** Divides the connections among the origins, which get at least one. It runs again if more preclaims join the herd. */
   #connect(dueAtMs: number, herd: Herd): void {
     herd.timer = null;
     const dueInMs = dueAtMs - this.#clock.nowMs();
     if (dueInMs <= 0) return;
-    const connectionsPerCallback = Math.min(1, HERD_CONNECTIONS_MAX / herd.size);
-    for (const [origin, size] of [...herd.sizeByOrigin].sort(([, one], [, other]) => other - one)) {
-      const granted = herd.grantedByOrigin.get(origin) ?? 0;
-      const added = Math.min(herd.ungranted, Math.ceil(connectionsPerCallback * size) - granted);
-      if (added <= 0) continue;
-      herd.grantedByOrigin.set(origin, granted + added);
-      herd.ungranted -= added;
-      this.#sender.connectEarly?.(origin, granted + added, dueInMs);
-    }
+    const connectionsPerCallback = Math.min(1, HERD_CONNECTIONS / herd.size);
+    for (const [origin, size] of herd.sizeByOrigin)
+      this.#sender.connectEarly?.(origin, Math.ceil(connectionsPerCallback * size), dueInMs);
   }
 }
-
-const createHerd = (): Herd => ({
-  size: 0,
-  sizeByOrigin: new Map(),
-  grantedByOrigin: new Map(),
-  ungranted: HERD_CONNECTIONS_MAX,
-  timer: null,
-});

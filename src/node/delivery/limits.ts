@@ -37,8 +37,8 @@ export const PRECLAIM_RELEASE_BATCH_SIZE = 64;
 export const HERD_SIZE_MIN = 32;
 /** How long before a herd's due time its connections are opened. Its preclaims have arrived by then. */
 export const HERD_CONNECT_AHEAD_MS = 350;
-/** The early connections of one herd. More TLS handshakes would not finish in time, and would delay the requests. */
-export const HERD_CONNECTIONS_MAX = 100;
+/** The origins of a herd share this many early connections. Only responses can show that they need more. */
+export const HERD_CONNECTIONS = 100;
 /** An attempt's result is reported again at this interval until the state shows that the attempt has ended. */
 export const REPORT_RETRY_MS = 500;
 /** The page size for reading the open claims when the dispatcher searches for its own. */

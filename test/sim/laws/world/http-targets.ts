@@ -43,7 +43,16 @@ export class HttpTargets {
 
   createPools(): NonNullable<SenderOptions['pools']> {
     const close = (connection: Connection): void => this.#close(connection);
-    const unused = { openEarly() {}, closeUnused() {}, idle: 0, early: 0, open: 0, async close() {} };
+    const unused = {
+      tryReserve: () => true,
+      onMayOpen() {},
+      openEarly() {},
+      closeUnused() {},
+      idle: 0,
+      early: 0,
+      open: 0,
+      async close() {},
+    };
     return { acquire: (origin) => this.#connect(origin), release: close, drop: close, ...unused };
   }
 

@@ -9,6 +9,7 @@ import type { CallbackProxy } from './callback-proxy.ts';
 import { createEarlyConnections } from './early-connections.ts';
 import type { OriginAddress } from './failed-addresses.ts';
 import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
+import { HandshakePacer } from './handshake-pacer.ts';
 
 /**
  * One connection pool per origin. undici's own Pool is not used, because it binds a request to a connection only when
@@ -46,14 +47,33 @@ interface ProxyRouting {
   readonly headers: readonly string[];
 }
 
+interface EarlyNeed {
+  readonly count: number;
+  readonly dueInMs: number;
+  hasFreeSlot(): boolean;
+}
+
+/** The early connections that an origin still has to open. `dueAtMs` is by the monotonic clock. */
+interface EarlyPlan extends Pick<EarlyNeed, 'hasFreeSlot'> {
+  readonly url: HttpUrl;
+  readonly dueAtMs: number;
+  missing: number;
+}
+
 interface ConnectionPools {
   /**
    * Returns the most recently used idle connection, because it is the most likely to be alive. If there is none, returns
    * a new one, which uses an early connection if it can. If `fresh` is true, the socket is always a new one.
    */
   acquire(origin: string, fresh: boolean): Connection;
-  /** Opens up to `openedMax` early connections, so that the origin has `count` unused ones in `dueInMs`. */
-  openEarly(url: HttpUrl, need: { readonly count: number; readonly openedMax: number; readonly dueInMs: number }): void;
+  /**
+   * Whether a request that may reuse a connection can have one now. If so, the caller must call `acquire` at once.
+   * Otherwise it asks again after a `release`, or when the listener of `onMayOpen` is called.
+   */
+  tryReserve(origin: string): boolean;
+  onMayOpen(listener: (origin: string) => void): void;
+  /** Opens early connections, so that the origin has `count` unused ones in `dueInMs`, while `hasFreeSlot` holds. */
+  openEarly(url: HttpUrl, need: EarlyNeed): void;
   /** Returns a connection to the pool after its response is complete. */
   release(connection: Connection): void;
   /** Closes a connection in any state: connecting, in use or idle. */
@@ -111,7 +131,7 @@ function proxyRoutingOf({ authorization, appliesTo }: CallbackProxy, origin: str
 }
 
 export function createConnectionPools(
-  connector: GuardedConnector,
+  guardedConnector: GuardedConnector,
   limits: SenderLimits,
   clock: Pick<Clock, 'monotonicMs' | 'setTimer' | 'nextTurn'>,
   proxy: CallbackProxy | null = null,
@@ -121,7 +141,29 @@ export function createConnectionPools(
   const idle = new Set<PooledConnection>();
   const idleByOrigin = new Map<string, PooledConnection[]>();
   const closing = new Set<Promise<void>>();
+  let mayOpenListener: ((origin: string) => void) | null = null;
+  const pacer = new HandshakePacer(clock, (origin) => {
+    mayOpenListener?.(origin);
+    continueEarly(origin);
+  });
+  const connector = pacer.count(guardedConnector);
   const early = createEarlyConnections(connector, clock, limits.earlyConnectionMsMax);
+  const earlyPlans = new Map<string, EarlyPlan>();
+
+  function continueEarly(origin: string): void {
+    const plan = earlyPlans.get(origin);
+    if (plan === undefined) return;
+    const isNeeded = (): boolean =>
+      plan.missing > 0 &&
+      clock.monotonicMs() <= plan.dueAtMs &&
+      idle.size + early.size < limits.idleConnectionsMax &&
+      plan.hasFreeSlot();
+    for (; isNeeded(); plan.missing -= 1) {
+      if (!pacer.tryOpen(origin)) return;
+      early.open(plan.url);
+    }
+    earlyPlans.delete(origin);
+  }
 
   function createConnection(origin: string, fresh: boolean): PooledConnection {
     // A fresh connection replaces an early one, so that the target has no more connections than its concurrency.
@@ -223,12 +265,17 @@ export function createConnectionPools(
       if (warm !== undefined) drop(warm);
       return createConnection(origin, fresh);
     },
-    openEarly(url, { count, openedMax, dueInMs }) {
+    tryReserve: (origin) =>
+      !origin.startsWith('https:') || idleByOrigin.has(origin) || early.countOf(origin) > 0 || pacer.tryOpen(origin),
+    onMayOpen(listener) {
+      mayOpenListener = listener;
+    },
+    openEarly(url, { count, dueInMs, hasFreeSlot }) {
       const dueAtMs = clock.monotonicMs() + dueInMs;
       for (const pooled of [...(idleByOrigin.get(url.origin) ?? [])]) if (isExpired(pooled, dueAtMs)) drop(pooled);
       const missing = count - (idleByOrigin.get(url.origin)?.length ?? 0) - early.countOf(url.origin);
-      const allowed = Math.min(openedMax, limits.idleConnectionsMax - idle.size - early.size);
-      for (let opened = 0; opened < Math.min(missing, allowed); opened += 1) early.open(url);
+      earlyPlans.set(url.origin, { url, dueAtMs, missing, hasFreeSlot });
+      continueEarly(url.origin);
     },
     release(connection) {
       const pooled = connection as PooledConnection;
@@ -238,6 +285,7 @@ export function createConnectionPools(
         drop(pooled);
         return;
       }
+      pacer.onFreed(pooled.origin);
       pooled.reused = true;
       pooled.idleSinceMs = clock.monotonicMs();
       idle.add(pooled);
@@ -263,6 +311,7 @@ export function createConnectionPools(
       return open.size;
     },
     async close() {
+      pacer.stop();
       early.closeAll();
       for (const pooled of [...open]) drop(pooled);
       await Promise.all(closing);

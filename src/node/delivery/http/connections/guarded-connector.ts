@@ -1,7 +1,7 @@
 import { type LookupAddress, lookup as systemLookup } from 'node:dns';
 import { connect, isIP, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
-import { buildConnector } from 'undici';
+import type { buildConnector } from 'undici';
 import type { Clock, Timer } from '../../../../lib/base/clock.ts';
 import { ConnectFailure, describeCertificateAlert, describeEarlyClose, mergeConnectErrors } from '../callback-error.ts';
 import { findHostDenyReason, type HttpUrl, isLocalhost } from '../callback-url.ts';
@@ -13,6 +13,7 @@ import { createNameServerProbe, createSharedDnsLookup, type DnsLookup, type Shar
 import type { FailedAddresses, OriginAddress } from './failed-addresses.ts';
 import { type AddressRules, checkAddress, type SsrfGuard } from './ssrf-guard.ts';
 import { enableKeepAlive } from './tcp-keep-alive.ts';
+import { createTlsConnector, type TlsConnector, type TlsPeer } from './tls-connector.ts';
 
 /** A paused socket reads little ahead. */
 const TCP_OPTIONS = { noDelay: true, readableHighWaterMark: 16_384 };
@@ -41,7 +42,7 @@ export type GuardedConnector = (
   callback: buildConnector.Callback,
 ) => PendingConnection;
 
-/** Returns the options with which undici would call a connector. It derives the TLS server name from `host`. */
+/** Returns the options with which undici would call a connector. */
 export function toConnectorTarget({ origin, hostname, protocol, port }: HttpUrl): buildConnector.Options {
   return { host: new URL(origin).host, hostname, protocol, port: String(port) };
 }
@@ -80,16 +81,14 @@ export function createGuardedConnector(
       concurrency: options.lookupsMax,
     }),
   );
-  // This connector only adds TLS to a socket that has already been checked, with SNI, ALPN for HTTP/1.1 and a limited
-  // cache of sessions. It is created when the first HTTPS target needs it.
-  let secure: Promise<buildConnector.connector> | null = null;
-  const makeSecure = async (): Promise<buildConnector.connector> =>
-    buildTlsConnector(await createTrustedTlsContext(options.environment ?? process.env));
-  // undici caches TLS sessions by host name (`lib/core/connect.js`), and a resumed session keeps its client identity.
-  // Each version of a certificate therefore has its own connector.
-  const connectorsByContext = new WeakMap<SecureContext, buildConnector.connector>();
-  const getCertificateConnector = async ({ context }: ClientCertificate): Promise<buildConnector.connector> =>
-    connectorsByContext.getOrInsertComputed(context, () => buildTlsConnector(context));
+  // It is created when the first HTTPS target needs it.
+  let secure: Promise<TlsConnector> | null = null;
+  const makeSecure = async (): Promise<TlsConnector> =>
+    createTlsConnector(await createTrustedTlsContext(options.environment ?? process.env), clock);
+  // A resumed TLS session keeps its client identity, so each version of a certificate has its own connector.
+  const connectorsByContext = new WeakMap<SecureContext, TlsConnector>();
+  const getCertificateConnector = async ({ context }: ClientCertificate): Promise<TlsConnector> =>
+    connectorsByContext.getOrInsertComputed(context, () => createTlsConnector(context, clock));
 
   return (target, callback) => {
     const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
@@ -180,8 +179,9 @@ export function createGuardedConnector(
         reachTarget(tcp);
         return;
       }
-      const proxyPeer = { protocol: 'https:', hostname: host, host: authority, port: String(hostPort) };
-      startTls(tcp, proxyPeer, null, reachTarget, (error) => withProxyContext(tlsFailure(error, 'it')));
+      startTls(tcp, { hostname: host, port: hostPort }, null, reachTarget, (error) =>
+        withProxyContext(tlsFailure(error, 'it')),
+      );
     }
 
     /** Continues on a socket that is connected to the target or to the proxy. */
@@ -194,7 +194,7 @@ export function createGuardedConnector(
         if (credentials !== undefined)
           progress.hasCertificateChanged = () =>
             credentials.current.certificates.get(targetOrigin)?.context !== certificate?.context;
-        startTls(socket, target, certificate, finish, (error) => {
+        startTls(socket, { hostname, port }, certificate, finish, (error) => {
           // Under TLS 1.2, Node's server rejects a certificate by closing the connection, without an alert.
           const isClosed = certificate !== null && 'code' in error && error.code === 'ECONNRESET';
           const hint = isClosed ? describeEarlyClose(error, certificate) : describeCertificateAlert(error, certificate);
@@ -213,7 +213,7 @@ export function createGuardedConnector(
 
     function startTls(
       transport: Socket,
-      peer: buildConnector.Options,
+      peer: TlsPeer,
       certificate: ClientCertificate | null,
       onSecured: (socket: Socket) => void,
       toFailure: (error: Error) => ConnectFailure,
@@ -225,20 +225,13 @@ export function createGuardedConnector(
       connector.then(
         (secured) => {
           if (done) return;
-          secured({ ...peer, httpSocket: transport }, (error, socket) => {
-            if (error === null) onSecured(socket);
-            else fail(toFailure(error));
-          });
+          secured(transport, peer, (result) => (result instanceof Error ? fail(toFailure(result)) : onSecured(result)));
         },
         (error: Error) => fail(toFailure(error)),
       );
     }
   };
 }
-
-/** Without `keepAlive: false`, undici would replace the socket's probes by its own (`lib/core/connect.js`). */
-const buildTlsConnector = (secureContext: SecureContext): buildConnector.connector =>
-  buildConnector({ allowH2: false, keepAlive: false, timeout: 0, secureContext });
 
 const tlsFailure = (error: Error, peer = 'the target'): ConnectFailure =>
   error instanceof ConnectFailure ? error : new ConnectFailure('tls_failed', describeTlsError(error, peer), error);
