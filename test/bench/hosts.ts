@@ -18,11 +18,11 @@ import { readCpuUs } from './workers/cpu-time.ts';
 
 /** Measures the lateness of signed callbacks from cron lines to many HTTPS hosts, beside BullMQ and undici alone. */
 const USAGE = `npm run bench -- hosts [--nodes 1,3] [--hosts 1,50,1000] [--due 500,5000] [--answer 0,100,500] [--rounds 3]
-  [--first] [--hanging COUNT] [--at-most-once] [--baseline COMMIT] [--no-peers] [--packages DIR]`;
+  [--first] [--own-paths] [--hanging COUNT] [--at-most-once] [--baseline COMMIT] [--no-peers] [--packages DIR]`;
 
 /** These make V8 optimize each sender, and give it a TLS session of each host. */
 const WARM_UPS = [1, 50, 1_000].map(
-  (hosts): Burst => ({ hosts, due: 3_000, answerMs: 0, hanging: 0, delivery: 'at_least_once' }),
+  (hosts): Burst => ({ hosts, due: 3_000, answerMs: 0, hanging: 0, hasOwnPaths: false, delivery: 'at_least_once' }),
 );
 /** The time from the start of the creation to the due time: a fixed part, one for each callback, and one for a restart. */
 const LEAD_MS = { base: 1_000, perCallback: 0.3, restart: 5_000 };
@@ -37,6 +37,7 @@ function parseOptions(args: readonly string[]) {
     options: {
       ...{ nodes: text('1,3'), hosts: text('1,50,1000'), due: text('500,5000'), answer: text('0,100,500') },
       ...{ rounds: text('3'), hanging: text('0'), first: flag, 'at-most-once': flag, 'no-peers': flag },
+      'own-paths': flag,
       ...{ baseline: { type: 'string' }, packages: { type: 'string' } },
     },
   });
@@ -45,10 +46,11 @@ function parseOptions(args: readonly string[]) {
   const nodeCounts = list('nodes', 3);
   if (nodeCounts.includes(2)) throw new Error('--nodes is 2; allowed: 1 or 3');
   const delivery = values['at-most-once'] ? 'at_most_once' : 'at_least_once';
+  const hasOwnPaths = values['own-paths'];
   const bursts = list('hosts', 10_000).flatMap((hosts) =>
     list('due', 100_000).flatMap((due) =>
       list('answer', 10_000, true).flatMap((answerMs) =>
-        list('hanging', 100, true).map((hanging): Burst => ({ hosts, due, answerMs, hanging, delivery })),
+        list('hanging', 100, true).map((hanging): Burst => ({ hosts, due, answerMs, hanging, hasOwnPaths, delivery })),
       ),
     ),
   );
@@ -134,8 +136,7 @@ export async function benchHosts(args: readonly string[]): Promise<void> {
   const starters = await listSides(cleanup, options);
   const hosts = await startHosts(cleanup, trustCertificate(cleanup, `*.${DOMAIN}`));
   const sides: [string, (burst: Burst) => Promise<Figures>][] = [];
-  for (const [name, start] of starters)
-    sides.push([name, await prepare(cleanup, start, hosts, options)]);
+  for (const [name, start] of starters) sides.push([name, await prepare(cleanup, start, hosts, options)]);
   console.log(
     '| hosts | due | answer, ms | sender | median ÷ BullMQ | median, ms | p99, ms | CPU, ms | connections | resumed | repeated |',
   );

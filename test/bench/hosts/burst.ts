@@ -6,6 +6,8 @@ export interface Burst {
   readonly answerMs: number;
   /** How many further hosts accept a connection and never complete the handshake. Their callbacks are not measured. */
   readonly hanging: number;
+  /** Whether each callback has its own path. Otherwise each host has one endpoint, and only the query differs. */
+  readonly hasOwnPaths: boolean;
   readonly delivery: 'at_least_once' | 'at_most_once';
 }
 
@@ -22,9 +24,11 @@ export const ADDRESS = '::1';
 export const SECRET = 'dGhlIHNlY3JldCBvZiBhIGJlbmNobWFyayB0YXJnZXQ=';
 
 /** Lists the URLs in the order of creation. A hanging host gets as many callbacks as any other. */
-export function listUrls({ hosts, due, answerMs, hanging, dueAtMs, port, hangingPort }: PlannedBurst): string[] {
+export function listUrls(burst: PlannedBurst): string[] {
+  const { hosts, due, answerMs, hanging, hasOwnPaths, dueAtMs, port, hangingPort } = burst;
   return Array.from({ length: due + Math.ceil(due / hosts) * hanging }, (_, id) => {
     const host = id % (hosts + hanging);
-    return `https://h${host}.${DOMAIN}:${host < hosts ? port : hangingPort}/${dueAtMs}/after-${answerMs}-ms/${id}`;
+    const path = `/after-${answerMs}-ms${hasOwnPaths ? `/${dueAtMs}/${id}` : ''}`;
+    return `https://h${host}.${DOMAIN}:${host < hosts ? port : hangingPort}${path}?id=${id}&due=${dueAtMs}`;
   });
 }

@@ -21,7 +21,8 @@ if (process.argv[2] === PEER_FLAG) {
 }
 
 async function call(url: string): Promise<void> {
-  const { origin, pathname: path } = new URL(url);
+  const { origin, pathname, search } = new URL(url);
+  const path = pathname + search;
   const body = JSON.stringify(BODY);
   const timestamp = String(Math.floor(Date.now() / 1_000));
   const signature = createHmac('sha256', SECRET).update(`${path}.${timestamp}.${body}`).digest('base64');

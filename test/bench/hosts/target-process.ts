@@ -6,7 +6,7 @@ import { pathOf, readRequests } from '../../faults/http-parser.ts';
 import type { KeyAndCertificate } from '../../node/delivery/http/self-signed.ts';
 import { ADDRESS, type Burst, type PlannedBurst } from './burst.ts';
 
-/** One process that plays all HTTPS hosts. It reads the due time of a callback from its path. */
+/** One process that plays all HTTPS hosts. It reads the due time of a callback from its query. */
 export interface Hosts extends Pick<PlannedBurst, 'port' | 'hangingPort'> {
   /** Resolves when all callbacks have been answered. Then it closes all connections, as a minute without calls would. */
   receive(burst: Burst): Promise<Received>;
@@ -56,7 +56,7 @@ async function serve(tls: KeyAndCertificate): Promise<void> {
       const path = pathOf(head);
       if (lateMsByPath.has(path)) counts.repeated += 1;
       else {
-        lateMsByPath.set(path, performance.timeOrigin + performance.now() - Number.parseInt(path.slice(1), 10));
+        lateMsByPath.set(path, performance.timeOrigin + performance.now() - Number(path.split('due=')[1]));
         if (lateMsByPath.size === burst.due) setTimeout(report, burst.answerMs + LINGER_MS);
       }
       if (burst.answerMs === 0) answer();

@@ -7,7 +7,7 @@
  *
  * The rule: a request waits for a freed connection or for the right to open one, whichever comes first.
  *
- * - A host is *starved* if it has no connection, or has freed none for STARVED_AFTER_MS. Such hosts go first.
+ * - A host is *starved* if it has no connection, or has freed none for STARVED_AFTER_MS of its wait. Such hosts go first.
  * - Of the other hosts, one gets a connection in each turn of the event loop. A node that is busy with quick hosts has
  *   few turns, and opens few connections. A node that waits for slow hosts opens them as fast as its CPU allows.
  * - The waiting hosts share HANDSHAKES_SHARED handshakes at a time. A host may have more if it already has as many
@@ -23,29 +23,43 @@ const HANDSHAKES_SHARED = DEFAULT_TARGET_CONCURRENCY;
 export const STARVED_AFTER_MS = 500;
 /** With more, the first of a thousand hosts would wait for the handshakes of the last. */
 export const STARVED_HANDSHAKES_PER_TURN = 16;
-/** A starved host may have this many handshakes, so that one timeout opens its circuit breaker (ROUTE_DOWN_FAILURES). */
-export const STARVED_HOST_HANDSHAKES = 10;
+/**
+ * A host that has got no connection in this time may have HANGING_HANDSHAKES. That many timeouts open its circuit
+ * breaker (ROUTE_DOWN_FAILURES), which would take minutes if its requests failed one by one.
+ */
+export const HANGING_AFTER_MS = 2_000;
+export const HANGING_HANDSHAKES = 10;
+
+type PacerClock = Pick<Clock, 'monotonicMs' | 'setTimer' | 'nextTurn'>;
 
 /** A host that has a connection or a handshake. */
 interface Host {
   connections: number;
   handshakes: number;
-  /** When it last freed a connection, or else when its first handshake began, by the monotonic clock. */
-  freedAtMs: number;
+}
+
+interface Waiter {
+  /** When the host began to wait, or last freed a connection, by the monotonic clock. */
+  sinceMs: number;
+  /** Null while the host has the offer of a connection. */
+  queue: Set<string> | null;
 }
 
 export class HandshakePacer {
-  readonly #clock: Pick<Clock, 'monotonicMs' | 'setTimer' | 'nextTurn'>;
+  readonly #clock: PacerClock;
   readonly #offer: (origin: string) => void;
   readonly #hosts = new Map<string, Host>();
-  /** Each waiting host is in one of these. `held` are those that have all the handshakes that they may have. */
-  readonly #waiting = { starved: new Set<string>(), others: new Set<string>(), held: new Set<string>() };
+  readonly #waiters = new Map<string, Waiter>();
+  readonly #starved = new Set<string>();
+  readonly #others = new Set<string>();
+  /** The waiting hosts that have all the handshakes that they may have. */
+  readonly #held = new Set<string>();
   #granted: string | null = null;
   #isTurnRequested = false;
   #reviewTimer: Timer | null = null;
 
   /** `offer` is called when a waiting host may open a connection. The right lapses unless it calls `tryOpen`. */
-  constructor(clock: Pick<Clock, 'monotonicMs' | 'setTimer' | 'nextTurn'>, offer: (origin: string) => void) {
+  constructor(clock: PacerClock, offer: (origin: string) => void) {
     this.#clock = clock;
     this.#offer = offer;
   }
@@ -61,8 +75,8 @@ export class HandshakePacer {
   }
 
   onFreed(origin: string): void {
-    const host = this.#hosts.get(origin);
-    if (host !== undefined) host.freedAtMs = this.#clock.monotonicMs();
+    const waiter = this.#waiters.get(origin);
+    if (waiter !== undefined) waiter.sinceMs = this.#clock.monotonicMs();
   }
 
   /** Returns a connector that counts the handshakes and connections of HTTPS hosts. */
@@ -70,8 +84,7 @@ export class HandshakePacer {
     return (target, callback) => {
       if (target.protocol !== 'https:') return connector(target, callback);
       const origin = `https://${target.host}`;
-      const freedAtMs = this.#clock.monotonicMs();
-      const host = this.#hosts.getOrInsert(origin, { connections: 0, handshakes: 0, freedAtMs });
+      const host = this.#hosts.getOrInsert(origin, { connections: 0, handshakes: 0 });
       host.handshakes += 1;
       return connector(target, (...result) => {
         const [, socket] = result;
@@ -79,11 +92,11 @@ export class HandshakePacer {
         host.connections += Number(socket !== null);
         socket?.once('close', () => {
           host.connections -= 1;
-          this.#onEnded(origin, host);
-          if (this.#dequeue(origin)) this.#grant(origin);
+          this.#forgetIfUnused(origin, host);
+          this.#grant(origin);
         });
-        this.#onEnded(origin, host);
-        if (this.#waiting.held.has(origin)) this.#enqueue(origin);
+        this.#forgetIfUnused(origin, host);
+        if (this.#held.has(origin)) this.#enqueue(origin);
         callback(...result);
       });
     };
@@ -91,54 +104,49 @@ export class HandshakePacer {
 
   stop(): void {
     this.#reviewTimer?.cancel();
-    for (const origins of Object.values(this.#waiting)) origins.clear();
+    for (const all of [this.#waiters, this.#starved, this.#others, this.#held]) all.clear();
   }
 
-  #onEnded(origin: string, { connections, handshakes }: Host): void {
+  #forgetIfUnused(origin: string, { connections, handshakes }: Host): void {
     if (connections + handshakes === 0) this.#hosts.delete(origin);
   }
 
-  #queueOf(origin: string): Set<string> {
-    const { starved, others, held } = this.#waiting;
-    const host = this.#hosts.get(origin);
-    if (host === undefined) return starved;
-    const isStarved = this.#clock.monotonicMs() - host.freedAtMs >= STARVED_AFTER_MS;
-    const share = HANDSHAKES_SHARED / Math.max(1, starved.size + others.size + held.size);
-    if (host.handshakes >= Math.max(share, host.connections, isStarved ? STARVED_HOST_HANDSHAKES : 0)) return held;
-    return isStarved ? starved : others;
+  #chooseQueue(host: Host | undefined, waitedMs: number): Set<string> {
+    if (host === undefined) return this.#starved;
+    const { connections, handshakes } = host;
+    const own = connections === 0 && waitedMs >= HANGING_AFTER_MS ? HANGING_HANDSHAKES : connections;
+    if (handshakes >= Math.max(own, HANDSHAKES_SHARED / this.#waiters.size)) return this.#held;
+    return connections > 0 && waitedMs >= STARVED_AFTER_MS ? this.#starved : this.#others;
   }
 
   /** A host that stays in the same queue keeps its place. */
   #enqueue(origin: string): void {
-    const queue = this.#queueOf(origin);
-    if (queue.has(origin)) return;
-    this.#dequeue(origin);
-    queue.add(origin);
-    this.#reviewTimer ??= this.#clock.setTimer(STARVED_AFTER_MS, () => this.#review());
-    if (queue !== this.#waiting.held) this.#requestTurn();
-  }
-
-  #dequeue(origin: string): boolean {
-    const { starved, others, held } = this.#waiting;
-    return starved.delete(origin) || others.delete(origin) || held.delete(origin);
+    const nowMs = this.#clock.monotonicMs();
+    const waiter = this.#waiters.getOrInsert(origin, { sinceMs: nowMs, queue: null });
+    const queue = this.#chooseQueue(this.#hosts.get(origin), nowMs - waiter.sinceMs);
+    if (queue === waiter.queue) return;
+    waiter.queue?.delete(origin);
+    waiter.queue = queue.add(origin);
+    this.#watch();
+    if (queue !== this.#held) this.#requestTurn();
   }
 
   /** Time alone makes a host starved, and its share grows when other hosts stop waiting. */
-  #review(): void {
-    const { others, held } = this.#waiting;
-    const origins = [...others, ...held];
-    this.#reviewTimer = origins.length === 0 ? null : this.#clock.setTimer(STARVED_AFTER_MS, () => this.#review());
-    for (const origin of origins) this.#enqueue(origin);
+  #watch(): void {
+    this.#reviewTimer ??= this.#clock.setTimer(STARVED_AFTER_MS, () => {
+      this.#reviewTimer = null;
+      for (const origin of [...this.#others, ...this.#held]) this.#enqueue(origin);
+      if (this.#waiters.size > 0) this.#watch();
+    });
   }
 
   #requestTurn(): void {
     if (this.#isTurnRequested) return;
     this.#isTurnRequested = true;
     this.#clock.nextTurn(() => {
-      const { starved, others } = this.#waiting;
-      if (this.#serve(starved, STARVED_HANDSHAKES_PER_TURN) === 0) this.#serve(others, 1);
+      if (this.#serve(this.#starved, STARVED_HANDSHAKES_PER_TURN) === 0) this.#serve(this.#others, 1);
       this.#isTurnRequested = false;
-      if (starved.size + others.size > 0) this.#requestTurn();
+      if (this.#starved.size + this.#others.size > 0) this.#requestTurn();
     });
   }
 
@@ -146,18 +154,23 @@ export class HandshakePacer {
   #serve(queue: Set<string>, countMax: number): number {
     let count = 0;
     for (const origin of queue) {
-      queue.delete(origin);
       count += Number(this.#grant(origin));
       if (count === countMax) break;
     }
     return count;
   }
 
+  /** Offers a connection to the host, if it waits for one. Returns whether it has opened one. */
   #grant(origin: string): boolean {
+    const waiter = this.#waiters.get(origin);
+    if (waiter === undefined) return false;
+    waiter.queue?.delete(origin);
+    waiter.queue = null;
     this.#granted = origin;
     this.#offer(origin);
     const isUsed = this.#granted === null;
     this.#granted = null;
+    if (waiter.queue === null) this.#waiters.delete(origin);
     return isUsed;
   }
 }

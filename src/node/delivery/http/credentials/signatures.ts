@@ -18,12 +18,17 @@ interface SignedContent {
   readonly body: string;
 }
 
+/** The secret store returns the same array while it caches a secret, so a burst decodes its keys once. */
+const keysByLines = new WeakMap<readonly string[], readonly Buffer[]>();
+
 /**
  * Parses the lines of a secret into signing keys, or returns why it cannot sign. One long wrapped key looks like
  * several keys of 48 bytes, so the keys of both interpretations are returned, and the target verifies the one that it
  * has.
  */
 export function parseSigningKeys(name: string, lines: readonly string[]): Result<readonly Buffer[], string> {
+  const known = keysByLines.get(lines);
+  if (known !== undefined) return ok(known);
   const keys: Buffer[] = [];
   for (const wrapped of groupWrappedLines(lines)) {
     const found = candidateKeysOf(wrapped);
@@ -31,6 +36,7 @@ export function parseSigningKeys(name: string, lines: readonly string[]): Result
       return refused(`the secret "${name}" is not a valid signing key: ${describeInvalidKey(wrapped)}`);
     keys.push(...found);
   }
+  keysByLines.set(lines, keys);
   return ok(keys);
 }
 
