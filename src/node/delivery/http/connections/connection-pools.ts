@@ -8,7 +8,7 @@ import { installHeadNormalizer, type ResponseHeadNormalizer } from '../responses
 import type { CallbackProxy } from './callback-proxy.ts';
 import { createEarlyConnections } from './early-connections.ts';
 import type { OriginAddress } from './failed-addresses.ts';
-import type { GuardedConnector, PendingConnection } from './guarded-connector.ts';
+import type { PendingConnection, PreparableConnector } from './guarded-connector.ts';
 import { HandshakePacer } from './handshake-pacer.ts';
 
 /**
@@ -131,7 +131,7 @@ function proxyRoutingOf({ authorization, appliesTo }: CallbackProxy, origin: str
 }
 
 export function createConnectionPools(
-  guardedConnector: GuardedConnector,
+  connector: PreparableConnector,
   limits: SenderLimits,
   clock: Pick<Clock, 'monotonicMs' | 'setTimer' | 'nextTurn'>,
   proxy: CallbackProxy | null = null,
@@ -142,12 +142,11 @@ export function createConnectionPools(
   const idleByOrigin = new Map<string, PooledConnection[]>();
   const closing = new Set<Promise<void>>();
   let mayOpenListener: ((origin: string) => void) | null = null;
-  const pacer = new HandshakePacer(clock, (origin) => {
+  const pacer = new HandshakePacer(connector, clock, (origin) => {
     mayOpenListener?.(origin);
     continueEarly(origin);
   });
-  const connector = pacer.count(guardedConnector);
-  const early = createEarlyConnections(connector, clock, limits.earlyConnectionMsMax);
+  const early = createEarlyConnections(pacer.connect, clock, limits.earlyConnectionMsMax);
   const earlyPlans = new Map<string, EarlyPlan>();
 
   function continueEarly(origin: string): void {
@@ -185,7 +184,7 @@ export function createConnectionPools(
           pooled.responseReader = result[1] && installHeadNormalizer(result[1], limits.responseHeadBytesMax);
           callback(...result);
         };
-        pooled.connecting = fresh ? connector(target, onConnected) : early.connect(origin, target, onConnected);
+        pooled.connecting = fresh ? pacer.connect(target, onConnected) : early.connect(origin, target, onConnected);
         pooled.lastConnect = pooled.connecting;
       },
     });

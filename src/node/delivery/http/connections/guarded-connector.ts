@@ -42,6 +42,11 @@ export type GuardedConnector = (
   callback: buildConnector.Callback,
 ) => PendingConnection;
 
+export interface PreparableConnector extends GuardedConnector {
+  /** Reads the trusted certificates, once. A failure is reported by the handshakes that need them. */
+  prepareTls(): Promise<unknown>;
+}
+
 /** Returns the options with which undici would call a connector. */
 export function toConnectorTarget({ origin, hostname, protocol, port }: HttpUrl): buildConnector.Options {
   return { host: new URL(origin).host, hostname, protocol, port: String(port) };
@@ -71,7 +76,7 @@ export interface ConnectorOptions {
  */
 export function createGuardedConnector(
   options: ConnectorOptions & { readonly lookupsMax: number; readonly failedAddresses: FailedAddresses },
-): GuardedConnector {
+): PreparableConnector {
   const { clock, guard, failedAddresses, credentials, proxy = null } = options;
   const resolve = createGuardedLookup(
     createSharedDnsLookup({
@@ -83,14 +88,16 @@ export function createGuardedConnector(
   );
   // It is created when the first HTTPS target needs it.
   let secure: Promise<TlsConnector> | null = null;
-  const makeSecure = async (): Promise<TlsConnector> =>
-    createTlsConnector(await createTrustedTlsContext(options.environment ?? process.env), clock);
+  const getDefaultConnector = (): Promise<TlsConnector> => {
+    secure ??= createTrustedTlsContext(options.environment ?? process.env).then((it) => createTlsConnector(it, clock));
+    return secure;
+  };
   // A resumed TLS session keeps its client identity, so each version of a certificate has its own connector.
   const connectorsByContext = new WeakMap<SecureContext, TlsConnector>();
   const getCertificateConnector = async ({ context }: ClientCertificate): Promise<TlsConnector> =>
     connectorsByContext.getOrInsertComputed(context, () => createTlsConnector(context, clock));
 
-  return (target, callback) => {
+  const connector: GuardedConnector = (target, callback) => {
     const port = Number(target.port) || (target.protocol === 'https:' ? 443 : 80);
     const { hostname } = target;
     const viaProxy = proxy?.appliesTo(hostname) === true ? proxy : null;
@@ -220,9 +227,7 @@ export function createGuardedConnector(
     ): void {
       transport.on('error', (error) => finish(toFailure(error)));
       transport.once('close', () => finish(toFailure(new ConnectFailure('tls_failed', 'closed while connecting'))));
-      const connector = certificate === null ? (secure ?? makeSecure()) : getCertificateConnector(certificate);
-      if (certificate === null) secure = connector;
-      connector.then(
+      (certificate === null ? getDefaultConnector() : getCertificateConnector(certificate)).then(
         (secured) => {
           if (done) return;
           secured(transport, peer, (result) => (result instanceof Error ? fail(toFailure(result)) : onSecured(result)));
@@ -231,6 +236,7 @@ export function createGuardedConnector(
       );
     }
   };
+  return Object.assign(connector, { prepareTls: () => getDefaultConnector().catch(() => null) });
 }
 
 const tlsFailure = (error: Error, peer = 'the target'): ConnectFailure =>

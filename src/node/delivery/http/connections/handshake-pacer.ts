@@ -17,7 +17,7 @@
 
 import type { Clock, Timer } from '../../../../lib/base/clock.ts';
 import { DEFAULT_TARGET_CONCURRENCY } from '../../../flow-control/adaptive-concurrency.ts';
-import type { GuardedConnector } from './guarded-connector.ts';
+import type { GuardedConnector, PreparableConnector } from './guarded-connector.ts';
 
 const HANDSHAKES_SHARED = DEFAULT_TARGET_CONCURRENCY;
 export const STARVED_AFTER_MS = 500;
@@ -46,6 +46,7 @@ interface Waiter {
 }
 
 export class HandshakePacer {
+  readonly #connector: PreparableConnector;
   readonly #clock: PacerClock;
   readonly #offer: (origin: string) => void;
   readonly #hosts = new Map<string, Host>();
@@ -59,7 +60,8 @@ export class HandshakePacer {
   #reviewTimer: Timer | null = null;
 
   /** `offer` is called when a waiting host may open a connection. The right lapses unless it calls `tryOpen`. */
-  constructor(clock: PacerClock, offer: (origin: string) => void) {
+  constructor(connector: PreparableConnector, clock: PacerClock, offer: (origin: string) => void) {
+    this.#connector = connector;
     this.#clock = clock;
     this.#offer = offer;
   }
@@ -79,28 +81,26 @@ export class HandshakePacer {
     if (waiter !== undefined) waiter.sinceMs = this.#clock.monotonicMs();
   }
 
-  /** Returns a connector that counts the handshakes and connections of HTTPS hosts. */
-  count(connector: GuardedConnector): GuardedConnector {
-    return (target, callback) => {
-      if (target.protocol !== 'https:') return connector(target, callback);
-      const origin = `https://${target.host}`;
-      const host = this.#hosts.getOrInsert(origin, { connections: 0, handshakes: 0 });
-      host.handshakes += 1;
-      return connector(target, (...result) => {
-        const [, socket] = result;
-        host.handshakes -= 1;
-        host.connections += Number(socket !== null);
-        socket?.once('close', () => {
-          host.connections -= 1;
-          this.#forgetIfUnused(origin, host);
-          this.#grant(origin);
-        });
+  /** Connects, and counts the handshakes and connections of HTTPS hosts. */
+  readonly connect: GuardedConnector = (target, callback) => {
+    if (target.protocol !== 'https:') return this.#connector(target, callback);
+    const origin = `https://${target.host}`;
+    const host = this.#hosts.getOrInsert(origin, { connections: 0, handshakes: 0 });
+    host.handshakes += 1;
+    return this.#connector(target, (...result) => {
+      const [, socket] = result;
+      host.handshakes -= 1;
+      host.connections += Number(socket !== null);
+      socket?.once('close', () => {
+        host.connections -= 1;
         this.#forgetIfUnused(origin, host);
-        if (this.#held.has(origin)) this.#enqueue(origin);
-        callback(...result);
+        this.#grant(origin);
       });
-    };
-  }
+      this.#forgetIfUnused(origin, host);
+      if (this.#held.has(origin)) this.#enqueue(origin);
+      callback(...result);
+    });
+  };
 
   stop(): void {
     this.#reviewTimer?.cancel();
@@ -143,11 +143,15 @@ export class HandshakePacer {
   #requestTurn(): void {
     if (this.#isTurnRequested) return;
     this.#isTurnRequested = true;
-    this.#clock.nextTurn(() => {
-      if (this.#serve(this.#starved, STARVED_HANDSHAKES_PER_TURN) === 0) this.#serve(this.#others, 1);
-      this.#isTurnRequested = false;
-      if (this.#starved.size + this.#others.size > 0) this.#requestTurn();
-    });
+    // While the trusted certificates are read, handshakes wait and turns are short. All hosts would get their
+    // connections, and their handshakes would then block the event loop together.
+    void this.#connector.prepareTls().then(() => this.#clock.nextTurn(() => this.#takeTurn()));
+  }
+
+  #takeTurn(): void {
+    if (this.#serve(this.#starved, STARVED_HANDSHAKES_PER_TURN) === 0) this.#serve(this.#others, 1);
+    this.#isTurnRequested = false;
+    if (this.#starved.size + this.#others.size > 0) this.#requestTurn();
   }
 
   /** Returns how many connections were opened. A host that needs another one joins the end of a queue again. */
