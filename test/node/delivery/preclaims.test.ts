@@ -152,30 +152,31 @@ test('the HTTPS origins of a herd share its early connections, which are opened 
   ]);
 });
 
-test('a herd with more origins than early connections opens no more than its limit', () => {
+test('each origin of a herd may get an early connection, and a large one keeps its share', () => {
   const { clock, opened, add } = createHerdFixture();
   for (let host = 0; host < 1_000; host += 1) add(1, `https://${host}.example`);
   add(1_000, 'https://largest');
   clock.pass(999);
-  assert.deepEqual(opened[0]?.slice(0, 2), ['https://largest', 50]);
-  assert.equal(opened.length, 51);
+  assert.deepEqual(
+    opened.map(([, count]) => count),
+    [...Array(1_000).fill(1), 50],
+  );
 });
 
-test('preclaims that arrive after a herd has got its early connections share the same limit', () => {
+test('the early connections are divided again when more preclaims join a herd', () => {
   const { clock, opened, add } = createHerdFixture();
   clock.pass(700);
   for (const [origin, size] of [
     ['https://a', 40],
     ['https://a', 20],
-    ['https://b', 128],
-    ['https://c', 128],
+    ['https://b', 140],
   ] as const) {
     add(size, origin);
     clock.pass(10);
   }
   assert.deepEqual(
     opened.map(([origin, count]) => `${origin} ${count}`),
-    ['https://a 40', 'https://a 60', 'https://b 40'],
+    ['https://a 40', 'https://a 60', 'https://a 30', 'https://b 70'],
   );
 });
 

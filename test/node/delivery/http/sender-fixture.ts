@@ -101,3 +101,13 @@ export async function until(what: string, condition: () => boolean): Promise<voi
     await delay(2);
   }
 }
+
+/** Waits for `countMin` connections, and then for enough turns of the event loop that further ones would be open too. */
+export async function countSettledConnections(
+  sender: ReturnType<typeof createSender>,
+  countMin: number,
+): Promise<number> {
+  await until(`${countMin} connections`, () => sender.counts.connections >= countMin);
+  for (let turn = 0; turn < 100; turn += 1) await new Promise(setImmediate);
+  return sender.counts.connections;
+}

@@ -50,7 +50,8 @@ interface ProxyRouting {
 interface EarlyNeed {
   readonly count: number;
   readonly dueInMs: number;
-  hasFreeSlot(): boolean;
+  /** Whether the node has a slot for another connection, and so has the origin, which has `unused` ones. */
+  hasFreeSlot(unused: number): boolean;
 }
 
 /** The early connections that an origin still has to open. `dueAtMs` is by the monotonic clock. */
@@ -67,12 +68,12 @@ interface ConnectionPools {
    */
   acquire(origin: string, fresh: boolean): Connection;
   /**
-   * Whether a request that may reuse a connection can have one now. If so, the caller must call `acquire` at once.
+   * Whether an HTTPS request that may reuse a connection can have one now. If so, the caller must call `acquire` at once.
    * Otherwise it asks again after a `release`, or when the listener of `onMayOpen` is called.
    */
   tryReserve(origin: string): boolean;
   onMayOpen(listener: (origin: string) => void): void;
-  /** Opens early connections, so that the origin has `count` unused ones in `dueInMs`, while `hasFreeSlot` holds. */
+  /** Opens early connections, so that the origin has `count` unused ones in `dueInMs`. */
   openEarly(url: HttpUrl, need: EarlyNeed): void;
   /** Returns a connection to the pool after its response is complete. */
   release(connection: Connection): void;
@@ -149,6 +150,8 @@ export function createConnectionPools(
   const early = createEarlyConnections(pacer.connect, clock, limits.earlyConnectionMsMax);
   const earlyPlans = new Map<string, EarlyPlan>();
 
+  const countUnused = (origin: string): number => (idleByOrigin.get(origin)?.length ?? 0) + early.countOf(origin);
+
   function continueEarly(origin: string): void {
     const plan = earlyPlans.get(origin);
     if (plan === undefined) return;
@@ -156,7 +159,7 @@ export function createConnectionPools(
       plan.missing > 0 &&
       clock.monotonicMs() <= plan.dueAtMs &&
       idle.size + early.size < limits.idleConnectionsMax &&
-      plan.hasFreeSlot();
+      plan.hasFreeSlot(countUnused(origin));
     for (; isNeeded(); plan.missing -= 1) {
       if (!pacer.tryOpen(origin)) return;
       early.open(plan.url);
@@ -264,15 +267,14 @@ export function createConnectionPools(
       if (warm !== undefined) drop(warm);
       return createConnection(origin, fresh);
     },
-    tryReserve: (origin) =>
-      !origin.startsWith('https:') || idleByOrigin.has(origin) || early.countOf(origin) > 0 || pacer.tryOpen(origin),
+    tryReserve: (origin) => idleByOrigin.has(origin) || early.countOf(origin) > 0 || pacer.tryOpen(origin),
     onMayOpen(listener) {
       mayOpenListener = listener;
     },
     openEarly(url, { count, dueInMs, hasFreeSlot }) {
       const dueAtMs = clock.monotonicMs() + dueInMs;
       for (const pooled of [...(idleByOrigin.get(url.origin) ?? [])]) if (isExpired(pooled, dueAtMs)) drop(pooled);
-      const missing = count - (idleByOrigin.get(url.origin)?.length ?? 0) - early.countOf(url.origin);
+      const missing = count - countUnused(url.origin);
       earlyPlans.set(url.origin, { url, dueAtMs, missing, hasFreeSlot });
       continueEarly(url.origin);
     },

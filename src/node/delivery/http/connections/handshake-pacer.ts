@@ -7,9 +7,10 @@
  *
  * The rule: a request waits for a freed connection or for the right to open one, whichever comes first.
  *
- * - A host is *starved* if it has no connection, or has freed none for STARVED_AFTER_MS of its wait. Such hosts go first.
- * - Of the other hosts, one gets a connection in each turn of the event loop. A node that is busy with quick hosts has
+ * - One of the waiting hosts gets a connection in each turn of the event loop. A node that is busy with quick hosts has
  *   few turns, and opens few connections. A node that waits for slow hosts opens them as fast as its CPU allows.
+ * - A host is *starved* if it has no connection, or has freed none for STARVED_AFTER_MS of its wait. It cannot count on
+ *   a freed one, so starved hosts get several more in each turn.
  * - The waiting hosts share HANDSHAKES_SHARED handshakes at a time. A host may have more if it already has as many
  *   connections. So one distant host gets all its connections at once, and a host whose handshakes hang gets few.
  * - A connection that closes while requests wait is replaced at once.
@@ -149,19 +150,19 @@ export class HandshakePacer {
   }
 
   #takeTurn(): void {
-    if (this.#serve(this.#starved, STARVED_HANDSHAKES_PER_TURN) === 0) this.#serve(this.#others, 1);
+    this.#serve(this.#others, 1);
+    this.#serve(this.#starved, STARVED_HANDSHAKES_PER_TURN);
     this.#isTurnRequested = false;
     if (this.#starved.size + this.#others.size > 0) this.#requestTurn();
   }
 
-  /** Returns how many connections were opened. A host that needs another one joins the end of a queue again. */
-  #serve(queue: Set<string>, countMax: number): number {
+  /** Opens up to `countMax` connections. A host that needs another one joins the end of a queue again. */
+  #serve(queue: Set<string>, countMax: number): void {
     let count = 0;
     for (const origin of queue) {
       count += Number(this.#grant(origin));
-      if (count === countMax) break;
+      if (count === countMax) return;
     }
-    return count;
   }
 
   /** Offers a connection to the host, if it waits for one. Returns whether it has opened one. */

@@ -213,7 +213,7 @@ test('an early connection is a tunnel through the proxy, which the callback then
     environment: { SSL_CERT_FILE: writeCertificateFile(t, certified.cert) },
     limits: { earlyConnectionMsMax: 600_000 },
   });
-  sender.connectEarly?.(`https://hook.example:${port}`, 1, 0);
+  sender.connectEarly?.(`https://hook.example:${port}`, 1, 600_000);
   await until('the tunnel is requested', () => requests.length === 1);
   const outcome = await sendAndWait(sender, createCallbackRequest(`https://hook.example:${port}/`));
   assert.equal(outcome.kind === 'response' && outcome.status, 200);

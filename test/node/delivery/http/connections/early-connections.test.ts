@@ -5,7 +5,14 @@ import { createServer as createTlsServer, type TLSSocket } from 'node:tls';
 import type { SenderOptions } from '../../../../../src/node/delivery/http/sender.ts';
 import { createSteppedClock } from '../../../../support/stepped-clock.ts';
 import { createSelfSigned } from '../self-signed.ts';
-import { createCallbackRequest, createLoopbackGuard, createTestSender, sendAndWait, until } from '../sender-fixture.ts';
+import {
+  countSettledConnections,
+  createCallbackRequest,
+  createLoopbackGuard,
+  createTestSender,
+  sendAndWait,
+  until,
+} from '../sender-fixture.ts';
 import { listen, writeCertificateFile } from '../test-servers.ts';
 
 const certified = createSelfSigned('hook.example');
@@ -164,8 +171,8 @@ for (const overrides of [{ atMostOnce: true }, { attempt: 2 }])
 test('a blocked address gets no early connection', async (t) => {
   const { target, sender, origin, send } = await setUp(t, { guard: createLoopbackGuard(false) });
   for (const blocked of [origin, origin.replace('hook.example', '127.0.0.1')]) sender.connectEarly?.(blocked, 5, 350);
-  await until('the guard has refused them', () => sender.counts.connections === 0);
   assert.equal(await send(), 'error');
+  assert.equal(await countSettledConnections(sender, 0), 0);
   assert.equal(target.accepted.length, 0);
 });
 
@@ -174,7 +181,7 @@ for (const limit of ['perTargetMax', 'inFlightMax', 'idleConnectionsMax'])
     const { sender, origin } = await setUp(t, { limits: { [limit]: 3 } });
     sender.connectEarly?.(origin, 2, 350);
     sender.connectEarly?.(origin, 10, 350);
-    assert.equal(sender.counts.connections, 3);
+    assert.equal(await countSettledConnections(sender, 3), 3);
   });
 
 test('requests in flight leave early connections the rest of the target’s concurrency', async (t) => {
@@ -184,19 +191,36 @@ test('requests in flight leave early connections the rest of the target’s conc
   const sent = send();
   await until('the request has arrived', () => target.requests.length === 1);
   sender.connectEarly?.(origin, 10, 350);
-  assert.equal(sender.counts.connections, 3);
+  assert.equal(await countSettledConnections(sender, 3), 3);
   target.secured[0]?.write(OK);
   assert.equal(await sent, 200);
+});
+
+test('requests that start while early connections are opened share the target’s concurrency with them', async (t) => {
+  const { target, sender, origin, send } = await setUp(t, { limits: { perTargetMax: 3 } });
+  target.response = '';
+  sender.connectEarly?.(origin, 3, 350);
+  void send();
+  void send();
+  assert.equal(await countSettledConnections(sender, 3), 3);
+});
+
+test('no early connection is opened after the due time', async (t) => {
+  const { clock, sender, origin } = await setUp(t);
+  sender.connectEarly?.(origin, 60, 350);
+  while (sender.counts.connections === 0) await new Promise(setImmediate);
+  clock.pass(351);
+  assert.equal(await countSettledConnections(sender, 1), 1);
 });
 
 test('an idle connection replaces an early one only if it is still usable at the due time', async (t) => {
   const { target, clock, sender, origin, send } = await setUp(t);
   await send();
   sender.connectEarly?.(origin, 1, 350);
-  assert.deepEqual([sender.counts.connections, sender.counts.idleConnections], [1, 1]);
+  assert.deepEqual([await countSettledConnections(sender, 1), sender.counts.idleConnections], [1, 1]);
   clock.pass(300);
   sender.connectEarly?.(origin, 1, 350);
-  assert.deepEqual([sender.counts.connections, sender.counts.idleConnections], [1, 0]);
+  assert.deepEqual([await countSettledConnections(sender, 1), sender.counts.idleConnections], [1, 0]);
   await until('the early one is connected', () => target.secured.length === 2);
   await sender.close(0);
   await until('all are closed', () => target.secured.every(({ closed }) => closed));
