@@ -100,6 +100,17 @@ test('secret references are accepted in a URL’s path and query, even percent-e
   assert.ok(normalizeUrl(`${URL}?q=secret:x`).ok);
 });
 
+test('a secret reference is recognized whichever of its characters are percent-encoded', () => {
+  for (const dollar of ['$', '%24'])
+    for (const open of ['{', '%7B'])
+      for (const colon of [':', '%3A'])
+        for (const close of ['}', '%7D']) {
+          const typed = `${dollar}${open}Secret${colon}a${close}`;
+          assert.deepEqual(normalizeUrl(`${URL}/${typed}`), { ok: true, value: `${URL}/\${secret:a}` }, typed);
+          assert.match(refusalOf(`https://${typed}/x`), /in the path and query of a URL/, typed);
+        }
+});
+
 test('URL normalization leaves unusual but valid URLs unchanged', () => {
   const valid = [
     URL,
