@@ -34,10 +34,14 @@ const DOLLAR = /\$|%24/;
 
 /** Every write calls this, and few have a character with which a placeholder starts. */
 export function findLiteralPlaceholders(task: TaskRequests): IteratorObject<Placeholder, undefined> {
-  const { url, headers = {}, body } = task.callback;
+  const { callback, onFailure, onSuccess } = task;
+  const { url = '', headers = {}, body } = callback;
   const mayHaveOne =
-    [url, task.onFailure?.url, task.onSuccess?.url].some((text) => VARIABLE_IN_HOST.test(text ?? '')) ||
-    [body, ...Object.values(headers)].some((text) => DOLLAR.test(text ?? ''));
+    VARIABLE_IN_HOST.test(url) ||
+    (onFailure?.url != null && VARIABLE_IN_HOST.test(onFailure.url)) ||
+    (onSuccess?.url != null && VARIABLE_IN_HOST.test(onSuccess.url)) ||
+    DOLLAR.test(body ?? '') ||
+    Object.values(headers).some((text) => DOLLAR.test(text ?? ''));
   return mayHaveOne ? findInRequests(task) : [].values();
 }
 

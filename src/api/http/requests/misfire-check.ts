@@ -9,7 +9,7 @@ import { isOneTime } from './variable-checks.ts';
  * an earlier release has stored with the pair can be written again with it.
  */
 export function checkNewMisfire(request: TaskChanges, before: TaskDefinition | undefined): ApiError | null {
-  const { misfire, overlap } = { ...before, ...request };
+  const { misfire = before?.misfire, overlap = before?.overlap } = request;
   if (misfire !== 'all' || overlap == null || sendsAllRuns({ misfire, overlap })) return null;
   const isStored = before?.misfire === misfire && before.overlap === overlap && before.schedule.kind !== 'once';
   if (isStored || isOneTime(request, before)) return null;
