@@ -34,6 +34,19 @@ for (const [text, intended] of [
     assert.deepEqual(listWarnings(intended), []);
   });
 
+test('schedules that alternate keep their own warnings, even if only their spelling differs', () => {
+  const texts = ['* */6 * * *', '0 */6 * * *', 'cron(* */6 * * ? *)'];
+  const schedules = texts.flatMap((text) => {
+    const parsed = parseSchedule(text, createScheduleContext('UTC'));
+    return parsed.ok ? parsed.value : [];
+  });
+  const suggestions = [['"0 */6 * * *"'], [], ['"cron(0 */6 * * ? *)"']];
+  assert.deepEqual(
+    [...schedules, ...schedules].map((one) => listScheduleWarnings(one).map((warning) => warning.split('write ')[1])),
+    [...suggestions, ...suggestions],
+  );
+});
+
 test('the warning for a star before a step names both units', () => {
   assert.match(String(listWarnings('* * */2 * * *')), /in every second of the hours/);
   assert.match(String(listWarnings('15 4 * */3 *')), /runs on every day of the months/);
