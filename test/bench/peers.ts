@@ -40,6 +40,8 @@ export const BASELINE = '950e1ec83';
 const XCRON = 'xcron';
 const CONNECTIONS = 64;
 const MANY_CONNECTIONS = 256;
+/** Single rounds of `createTask` differ by a third, so its median needs more of them. */
+const CREATE_TASK_ROUNDS_MIN = 14;
 const STEADY_PER_SECOND = 500;
 const STEADY_SHARE = 0.3;
 /** No round starts after this time, so that the benchmark also finishes on a busy machine. */
@@ -199,7 +201,7 @@ async function compareWithQueues(
 
   const oneByOne = (client: QueueProcess) => (): Promise<number> =>
     client.measure({ kind: 'single', concurrency: CONNECTIONS, seconds });
-  const single = await runAlternating(rounds, {
+  const single = await runAlternating(Math.max(rounds, CREATE_TASK_ROUNDS_MIN), {
     ...(bullMq === null ? {} : { 'BullMQ add': oneByOne(bullMq) }),
     [BASELINE]: oneByOne(await startCreateTaskClient(cleanup, released)),
     [XCRON]: oneByOne(await startCreateTaskClient(cleanup, current)),
