@@ -10,11 +10,11 @@ import { type ClusterCosts, DEPLOYMENTS, measureClusterCosts, type OperationCost
 type CostLimits = Readonly<Record<keyof ClusterCosts, OperationCost>>;
 
 const SINGLE_NODE_LIMITS: CostLimits = {
-  creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22, 730),
-  sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 189),
+  creations: costLimit(0, 0, 1.02, 1.02, 1, 292, 0.22, 713),
+  sharedCreations: costLimit(0, 0, 0.02, 0.02, 0.02, 255, 0.16, 165),
   createTaskRequests: costLimit(0, 0, 1.02, 1.02, 1, 255, 0.22, 817),
-  jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16, 329),
-  keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 428),
+  jobs: costLimit(0, 0, 0.02, 0.02, 0.02, 442, 2.16, 284),
+  keyedJobs: costLimit(0, 0, 0.04, 0.04, 0.02, 490, 3.16, 380),
   // One fsync: the entry that creates a job also claims it.
   startedJobs: costLimit(0, 0, 1.02, 1.02, 1, 720, 5.16, 1_744),
   finishedJobs: costLimit(0, 0, 2.04, 2.04, 2, 892, 6.16, 4_926),
@@ -23,11 +23,11 @@ const SINGLE_NODE_LIMITS: CostLimits = {
   jitteredRuns: costLimit(0, 0, 0.5, 0.5, 0.07, 315, 3.6, 1_480),
 };
 const NO_LOOK_AHEAD_LIMITS: CostLimits = {
-  creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22, 2_155),
-  sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16, 303),
-  createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_231),
-  jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16, 450),
-  keyedJobs: costLimit(0.13, 2_360, 0.07, 0.13, 0.05, 1_005, 4.16, 577),
+  creations: costLimit(4.1, 1_500, 2.1, 4.1, 3, 292, 0.22, 2_100),
+  sharedCreations: costLimit(0.07, 620, 0.04, 0.07, 0.05, 255, 0.16, 245),
+  createTaskRequests: costLimit(4.1, 1_400, 2.1, 4.1, 3, 255, 0.22, 2_201),
+  jobs: costLimit(0.07, 1_050, 0.04, 0.07, 0.05, 442, 2.16, 367),
+  keyedJobs: costLimit(0.13, 2_360, 0.07, 0.13, 0.05, 1_005, 4.16, 550),
   startedJobs: costLimit(6.1, 2_900, 2.1, 4.1, 3, 720, 5.16, 3_817),
   finishedJobs: costLimit(10.2, 4_100, 4.1, 8.2, 6, 892, 6.16, 8_844),
   // Runs are 2 ms apart and disks are instant, so each claim has its own commit.
