@@ -36,6 +36,7 @@ function setUp(t: TestContext, options: Partial<SenderOptions> = {}) {
         prober.probe(new CircuitBreaker(url, { type: 'health_check', url }, () => {}));
       }),
     async passSeconds(seconds: number) {
+      await until('each attempt has its connection', () => sender.counts.waiting === 0);
       await nextTurn();
       for (let passed = 0; passed < seconds; passed += 1) {
         clock.pass(1_000);
@@ -98,6 +99,7 @@ for (const seconds of [0, 2, 9])
 test('an attempt that takes an early connection during its lookup gets the same ten seconds', async (t) => {
   const { sender, send, passSeconds } = setUp(t);
   sender.connectEarly?.('https://app.example', 1, 350);
+  await until('the early connection is open', () => sender.counts.connections === 1);
   const sent = send('https://app.example/');
   await passSeconds(20);
   assert.deepEqual(describeUnsent(await sent).slice(0, 2), ['dns_failed', 10_000]);
