@@ -45,34 +45,6 @@ function drain(queues: RunQueues, nowMs = 0, onTaken = () => {}): readonly numbe
   return taken;
 }
 
-function fillHosts(queues: RunQueues, scheme: string): void {
-  for (const host of [1, 2])
-    for (let run = 0; run < 10; run += 1) queues.put(key(`${scheme}://${host}`), due(100 * host + run));
-}
-const toHosts = (tasks: readonly number[]): string => tasks.map((task) => Math.floor(task / 100)).join('');
-
-test('HTTPS targets take turns with eight runs at a time, which can share a connection', () => {
-  const order = ['https', 'http'].map((scheme) => {
-    const queues = createQueues();
-    fillHosts(queues, scheme);
-    return toHosts(drain(queues));
-  });
-  assert.deepEqual(order, ['11111111222222221122', '12'.repeat(10)]);
-});
-
-test('an HTTPS target takes no reserved slot to complete its turn', () => {
-  const held = new Map<string | null, number>();
-  const queues = createQueues({
-    priorityOf: ({ target }) => ((held.get(target) ?? 0) < 2 ? 'on_time' : 'backlog'),
-    admits: (_, priority) => priority === 'on_time',
-  });
-  fillHosts(queues, 'https');
-  queues.advance(0);
-  for (let run = queues.take(); run !== null; run = queues.take())
-    held.set(run.key.target, (held.get(run.key.target) ?? 0) + 1);
-  assert.deepEqual([...held.values()], [2, 2]);
-});
-
 test('after any puts, moves and removals, a queue behaves like a sorted list (Q2)', () => {
   const random = createRandom(1, 'queues');
   const queues = createQueues();

@@ -137,6 +137,9 @@ export function createGuardedConnector(
       viaProxy === null ? failure : new ConnectFailure(failure.code, `the proxy ${host}: ${failure.message}`, failure);
     /** Aborts the current stage. */
     let stop = (): void => {};
+    let reconnect = (): void => {};
+    /** Counts the reconnections, so that the close of a replaced socket is no failure. */
+    let tries = 0;
     const fail = (failure: ConnectFailure): void => {
       finish(failure);
       stop();
@@ -148,12 +151,15 @@ export function createGuardedConnector(
         if (done) return;
         progress.lookup = { hostname: host, endedAtMs: clock.monotonicMs() };
         if (addresses instanceof ConnectFailure) finish(withProxyContext(addresses));
-        else connectToAny(failedAddresses.order(origin, [...new Set(addresses)]));
+        else connectToAny(addresses);
       },
     );
     return { progress, abort: fail };
 
-    function connectToAny(addresses: readonly string[]): void {
+    function connectToAny(found: readonly string[]): void {
+      reconnect = () => connectToAny(found);
+      const addresses = failedAddresses.order(origin, [...new Set(found)]);
+      progress.peer = null;
       const opened = new Map<Socket, OriginAddress>();
       const openSocket = (address: string): Socket => {
         const socket = connect({ ...TCP_OPTIONS, host: address, port: hostPort });
@@ -225,12 +231,24 @@ export function createGuardedConnector(
       onSecured: (socket: Socket) => void,
       toFailure: (error: Error) => ConnectFailure,
     ): void {
-      transport.on('error', (error) => finish(toFailure(error)));
-      transport.once('close', () => finish(toFailure(new ConnectFailure('tls_failed', 'closed while connecting'))));
+      const ownTry = tries;
+      const onLost = (error: Error): void => {
+        if (ownTry === tries) finish(toFailure(error));
+      };
+      transport.on('error', onLost);
+      transport.once('close', () => done || onLost(new ConnectFailure('tls_failed', 'closed while connecting')));
       (certificate === null ? getDefaultConnector() : getCertificateConnector(certificate)).then(
         (secured) => {
           if (done) return;
-          secured(transport, peer, (result) => (result instanceof Error ? fail(toFailure(result)) : onSecured(result)));
+          secured(transport, peer, (result) => {
+            if (result.kind === 'secured') onSecured(result.socket);
+            else if (result.kind === 'failed') fail(toFailure(result.error));
+            else if (!done) {
+              tries += 1;
+              stop();
+              reconnect();
+            }
+          });
         },
         (error: Error) => fail(toFailure(error)),
       );

@@ -25,8 +25,8 @@ export const STARVED_AFTER_MS = 500;
 /** With more, the first of a thousand hosts would wait for the handshakes of the last. */
 export const STARVED_HANDSHAKES_PER_TURN = 16;
 /**
- * A host that has got no connection in this time may have HANGING_HANDSHAKES. That many timeouts open its circuit
- * breaker (ROUTE_DOWN_FAILURES), which would take minutes if its requests failed one by one.
+ * Each time that a host has waited this long for its first connection, it may have HANGING_HANDSHAKES more. That many
+ * timeouts open its circuit breaker (ROUTE_DOWN_FAILURES), which would take long if its requests failed one by one.
  */
 export const HANGING_AFTER_MS = 2_000;
 export const HANGING_HANDSHAKES = 10;
@@ -54,8 +54,9 @@ export class HandshakePacer {
   readonly #waiters = new Map<string, Waiter>();
   readonly #starved = new Set<string>();
   readonly #others = new Set<string>();
-  /** The waiting hosts that have all the handshakes that they may have. */
+  /** The waiting hosts that have all the handshakes that they may have: those with a connection, and those without. */
   readonly #held = new Set<string>();
+  readonly #unreached = new Set<string>();
   #granted: string | null = null;
   #isTurnRequested = false;
   #reviewTimer: Timer | null = null;
@@ -98,14 +99,14 @@ export class HandshakePacer {
         this.#grant(origin);
       });
       this.#forgetIfUnused(origin, host);
-      if (this.#held.has(origin)) this.#enqueue(origin);
+      if (this.#held.has(origin) || this.#unreached.has(origin)) this.#enqueue(origin);
       callback(...result);
     });
   };
 
   stop(): void {
     this.#reviewTimer?.cancel();
-    for (const all of [this.#waiters, this.#starved, this.#others, this.#held]) all.clear();
+    for (const all of [this.#waiters, this.#starved, this.#others, this.#held, this.#unreached]) all.clear();
   }
 
   #forgetIfUnused(origin: string, { connections, handshakes }: Host): void {
@@ -115,9 +116,14 @@ export class HandshakePacer {
   #chooseQueue(host: Host | undefined, waitedMs: number): Set<string> {
     if (host === undefined) return this.#starved;
     const { connections, handshakes } = host;
-    const own = connections === 0 && waitedMs >= HANGING_AFTER_MS ? HANGING_HANDSHAKES : connections;
-    if (handshakes >= Math.max(own, HANDSHAKES_SHARED / this.#waiters.size)) return this.#held;
-    return connections > 0 && waitedMs >= STARVED_AFTER_MS ? this.#starved : this.#others;
+    if (connections === 0) {
+      const own = HANGING_HANDSHAKES * Math.floor(waitedMs / HANGING_AFTER_MS);
+      return handshakes < Math.max(own, HANDSHAKES_SHARED / this.#waiters.size) ? this.#others : this.#unreached;
+    }
+    // Hosts that have completed no handshake may hang, so they do not reduce the share of those that have.
+    const share = HANDSHAKES_SHARED / Math.max(1, this.#waiters.size - this.#unreached.size);
+    if (handshakes >= Math.max(connections, share)) return this.#held;
+    return waitedMs >= STARVED_AFTER_MS ? this.#starved : this.#others;
   }
 
   /** A host that stays in the same queue keeps its place. */
@@ -129,14 +135,14 @@ export class HandshakePacer {
     waiter.queue?.delete(origin);
     waiter.queue = queue.add(origin);
     this.#watch();
-    if (queue !== this.#held) this.#requestTurn();
+    if (queue === this.#starved || queue === this.#others) this.#requestTurn();
   }
 
   /** Time alone makes a host starved, and its share grows when other hosts stop waiting. */
   #watch(): void {
     this.#reviewTimer ??= this.#clock.setTimer(STARVED_AFTER_MS, () => {
       this.#reviewTimer = null;
-      for (const origin of [...this.#others, ...this.#held]) this.#enqueue(origin);
+      for (const origin of [...this.#others, ...this.#held, ...this.#unreached]) this.#enqueue(origin);
       if (this.#waiters.size > 0) this.#watch();
     });
   }

@@ -3,8 +3,9 @@ import { connect, type SecureContext } from 'node:tls';
 import type { Clock } from '../../../../lib/base/clock.ts';
 import { setNewest } from '../../../../lib/collections/recent-map.ts';
 
-/** A session contains the host's certificate, and takes about 2 KB. */
-export const TLS_SESSIONS_MAX = 10_000;
+const SESSIONS_MAX = 10_000;
+/** A session contains the host's certificate and ticket, and usually takes 2 KB. A larger one is not kept. */
+const SESSION_BYTES_MAX = 8_192;
 /**
  * A resumed session skips the check of the certificate, and yields a new session. A host that is called every minute
  * would never be checked again, so a full handshake follows after this time (RFC 8446 §4.6.1).
@@ -15,9 +16,10 @@ export const TLS_RESUMPTION_MS_MAX = 3_600_000;
 const TLS_OPTIONS = { ALPNProtocols: ['http/1.1'], highWaterMark: 16_384 };
 
 interface Session {
-  readonly data: Buffer;
-  /** The time of the full handshake that the session descends from, by the monotonic clock. */
-  readonly verifiedAtMs: number;
+  /** Null if the host has failed a handshake that offered a session. It then gets none until this entry expires. */
+  readonly data: Buffer | null;
+  /** The time of that failure, or of the full handshake that the session descends from, by the monotonic clock. */
+  readonly sinceMs: number;
 }
 
 export interface TlsPeer {
@@ -25,8 +27,14 @@ export interface TlsPeer {
   readonly port: number;
 }
 
+type TlsResult =
+  | { readonly kind: 'secured'; readonly socket: Socket }
+  | { readonly kind: 'failed'; readonly error: Error }
+  /** Some servers fail whenever they are offered a session. The caller connects again, and then none is offered. */
+  | { readonly kind: 'session_refused' };
+
 /** Adds TLS to a connected socket. `done` is called at most once. */
-export type TlsConnector = (transport: Socket, peer: TlsPeer, done: (result: Socket | Error) => void) => void;
+export type TlsConnector = (transport: Socket, peer: TlsPeer, done: (result: TlsResult) => void) => void;
 
 /**
  * Creates a connector that resumes the latest session of each host and port. undici's own would not do for a burst that
@@ -34,30 +42,45 @@ export type TlsConnector = (transport: Socket, peer: TlsPeer, done: (result: Soc
  */
 export function createTlsConnector(secureContext: SecureContext, clock: Pick<Clock, 'monotonicMs'>): TlsConnector {
   const sessions = new Map<string, Session>();
+  const find = (key: string): Session | undefined => {
+    const session = sessions.get(key);
+    return session && clock.monotonicMs() - session.sinceMs < TLS_RESUMPTION_MS_MAX ? session : undefined;
+  };
   return (transport, { hostname, port }, done) => {
     const key = `${hostname} ${port}`;
-    const startedAtMs = clock.monotonicMs();
-    const latest = sessions.get(key);
-    const offered = latest && startedAtMs - latest.verifiedAtMs < TLS_RESUMPTION_MS_MAX ? latest : undefined;
+    const { data: offered = null, sinceMs = clock.monotonicMs() } = find(key) ?? {};
     const socket = connect({
       socket: transport,
       host: hostname,
       // The server name must not be an address (RFC 6066 §3).
       servername: isIP(hostname) === 0 ? hostname : undefined,
       secureContext,
-      session: offered?.data,
+      session: offered ?? undefined,
       ...TLS_OPTIONS,
     });
     // Node emits a session only after it has verified the certificate (`onConnectSecure` in `lib/internal/tls/wrap.js`).
     socket.on('session', (data) => {
-      const verifiedAtMs = offered && socket.isSessionReused() ? offered.verifiedAtMs : startedAtMs;
-      setNewest(sessions, key, { data, verifiedAtMs }, TLS_SESSIONS_MAX);
+      if (data.length > SESSION_BYTES_MAX || find(key)?.data === null) return;
+      setNewest(
+        sessions,
+        key,
+        { data, sinceMs: socket.isSessionReused() ? sinceMs : clock.monotonicMs() },
+        SESSIONS_MAX,
+      );
     });
-    // A faulty server may fail or hang whenever it is offered a session, so the next handshake offers none.
-    const forget = (): void => void sessions.delete(key);
+    const fail = (error: Error): void => {
+      if (offered !== null) setNewest(sessions, key, { data: null, sinceMs: clock.monotonicMs() }, SESSIONS_MAX);
+      done(offered === null ? { kind: 'failed', error } : { kind: 'session_refused' });
+    };
+    // The caller has given up. The session may have made the handshake hang, so the next one does not offer it.
+    const forget = (): void => {
+      if (offered !== null && sessions.get(key)?.data === offered) sessions.delete(key);
+    };
     // An error may come before undici has a listener for it, or while the connection waits for its first request.
     socket.on('error', () => {});
-    socket.once('close', forget).once('error', done);
-    socket.once('secureConnect', () => done(socket.off('close', forget).off('error', done)));
+    socket.once('close', forget).once('error', fail);
+    socket.once('secureConnect', () =>
+      done({ kind: 'secured', socket: socket.off('close', forget).off('error', fail) }),
+    );
   };
 }

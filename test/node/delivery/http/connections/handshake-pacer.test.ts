@@ -98,18 +98,20 @@ test('one distant host starts all its handshakes before the first has ended', as
   assert.equal(countOf('distant'), 64);
 });
 
-test('hosts whose handshakes hang get few, then enough to open their circuit breakers, and hold up no other', async () => {
+test('hosts whose handshakes hang get few, then enough to open their circuit breakers, and leave the share to others', async () => {
   const { clock, want, turn, countOf, completeHandshakes } = setUp();
   const hanging = nameHosts(64);
   for (const host of [...hanging, 'healthy']) want(host, 64);
-  for (let round = 0; round < 80; round += 1) {
-    await turn();
-    completeHandshakes((host) => host === 'healthy');
-  }
+  await turn(10);
+  completeHandshakes((host) => host === 'healthy');
+  await turn(70);
   assert.deepEqual([countOf('healthy'), new Set(hanging.map(countOf))], [64, new Set([1])]);
   clock.pass(HANGING_AFTER_MS);
   await turn(64 * HANGING_HANDSHAKES);
   assert.deepEqual(new Set(hanging.map(countOf)), new Set([ROUTE_DOWN_FAILURES]));
+  clock.pass(HANGING_AFTER_MS);
+  await turn(64 * HANGING_HANDSHAKES);
+  assert.deepEqual(new Set(hanging.map(countOf)), new Set([2 * HANGING_HANDSHAKES]));
 });
 
 test('a connection that closes is replaced without waiting for a turn, but only if a request waits', async () => {

@@ -20,7 +20,7 @@ const OK = 'HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n';
 const OK_AND_CLOSE = 'HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 0\r\n\r\n';
 
 /** Starts a server for all hosts under `hooks.example`, and a sender whose clock stands still. */
-async function setUp(t, tlsOptions = {}) {
+async function setUp(t, tlsOptions = {}, limits = {}) {
   const target = {
     /** For each connection, whether it has resumed a session. */
     resumed: [],
@@ -47,7 +47,7 @@ async function setUp(t, tlsOptions = {}) {
     lookup: (_name, _options, done) => done(null, [{ address: '127.0.0.1', family: 4 }]),
     environment: { SSL_CERT_FILE: writeCertificateFile(t, certified.cert) },
     // undici closes idle connections by the real clock.
-    limits: { keepAliveMs: 30_000 },
+    limits: { keepAliveMs: 30_000, ...limits },
   });
   const urlOf = (host) => `https://h${host}.hooks.example:${port}/`;
   const send = async (url, overrides = {}) => {
@@ -66,7 +66,7 @@ test('a burst to many quick hosts shares few connections', async (t) => {
   assert.ok(target.resumed.length <= 200, `${target.resumed.length} connections`);
 });
 
-test('a slow host gets all its connections, and only a wait for a slot is reported as one', async (t) => {
+test('a slow host gets all its connections, and no wait is reported while it has slots to spare', async (t) => {
   const { target, sender, urlOf } = await setUp(t);
   const open = [];
   target.respond = (socket) => open.push(socket);
@@ -130,15 +130,55 @@ test('a session is offered only to the host and port that it is from', async (t)
   assert.ok(!target.resumed.includes(true));
 });
 
-for (const fault of ['fails', 'hangs'])
-  test(`after a handshake that ${fault}, the next one offers no session`, async (t) => {
-    const { target, clock, urlOf, send } = await setUp(t);
-    const { accept } = target;
-    await send(urlOf(0), { atMostOnce: true });
-    target.accept = (socket) =>
-      socket.resume().once('data', () => (fault === 'fails' ? socket.destroy() : clock.pass(5_000)));
-    assert.equal(await send(urlOf(0)), fault === 'fails' ? 'tls_failed' : 'connect_timeout');
-    target.accept = accept;
-    assert.equal(await send(urlOf(0)), 200);
-    assert.deepEqual(target.resumed, [false, false]);
+test('a host that fails when it is offered a session gets every request, and is offered none for an hour', async (t) => {
+  const { target, clock, urlOf, send } = await setUp(t, { maxVersion: 'TLSv1.2' });
+  const { accept } = target;
+  let offers = 0;
+  let firstHelloBytes = Number.POSITIVE_INFINITY;
+  target.accept = (socket) =>
+    socket.once('readable', () => {
+      const hello = socket.read();
+      // A session's ticket makes the ClientHello longer than the first one.
+      const isOffered = hello.length > firstHelloBytes;
+      firstHelloBytes = Math.min(firstHelloBytes, hello.length);
+      offers += Number(isOffered);
+      socket.unshift(hello);
+      if (isOffered) socket.destroy();
+      else accept(socket);
+    });
+  const offersAfterCall = [];
+  for (let call = 0; call < 7; call += 1) {
+    assert.equal(await send(urlOf(0), { atMostOnce: true }), 200);
+    offersAfterCall.push(offers);
+    clock.pass(TLS_RESUMPTION_MS_MAX / 4);
+  }
+  assert.deepEqual([offersAfterCall, target.requests], [[0, 1, 1, 1, 1, 1, 2], 7]);
+});
+
+test('after a handshake that hangs, the next one offers no session', async (t) => {
+  const { target, clock, urlOf, send } = await setUp(t);
+  const { accept } = target;
+  await send(urlOf(0), { atMostOnce: true });
+  target.accept = (socket) => socket.resume().once('data', () => clock.pass(5_000));
+  assert.equal(await send(urlOf(0)), 'connect_timeout');
+  target.accept = accept;
+  assert.equal(await send(urlOf(0)), 200);
+  assert.deepEqual(target.resumed, [false, false]);
+});
+
+for (const overrides of [{ atMostOnce: true }, { report: { url: null, token: 'token' } }])
+  test(`a request with ${Object.keys(overrides)} may wait only a second, so it waits behind no paced one`, async (t) => {
+    const { sender, urlOf, send } = await setUp(t);
+    const sent = [send(urlOf(0)), send(urlOf(0)), send(urlOf(0), overrides), send(urlOf(0))];
+    assert.deepEqual([sender.counts.sending, sender.counts.waiting], [3, 1]);
+    assert.deepEqual(await Promise.all(sent), [200, 200, 200, 200]);
   });
+
+test('on a full node, a host without a connection takes turns with a backlog', async (t) => {
+  const { target, urlOf, send, sendBurst } = await setUp(t, {}, { inFlightMax: 2 });
+  const backlog = sendBurst(300, 1);
+  await until('both slots have a connection', () => target.resumed.length === 2);
+  assert.equal(await send(urlOf(1)), 200);
+  assert.ok(target.requests < 200, `it came after ${target.requests} requests`);
+  await backlog;
+});
