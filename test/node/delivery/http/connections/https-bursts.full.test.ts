@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
-import { createServer } from 'node:net';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
 import { test } from 'node:test';
-import { createServer as createTlsServer } from 'node:tls';
-import { TLS_RESUMPTION_MS_MAX } from '../../../../../src/node/delivery/http/connections/tls-connector.ts';
+import { createSecureContext, createServer as createTlsServer } from 'node:tls';
+import {
+  createTlsConnector,
+  TLS_RESUMPTION_MS_MAX,
+} from '../../../../../src/node/delivery/http/connections/tls-connector.ts';
 import { readRequests } from '../../../../faults/http-parser.ts';
 import { createSteppedClock } from '../../../../support/stepped-clock.ts';
 import { createSelfSigned } from '../self-signed.ts';
@@ -118,6 +122,26 @@ for (const maxVersion of ['TLSv1.2', 'TLSv1.3'])
     }
     assert.deepEqual(target.resumed, [false, true, true, true, false, true]);
   });
+
+test('a session that a resumed connection yields expires an hour after the full handshake', async (t) => {
+  const { clock, open } = await setUp(t);
+  const { port } = await open();
+  const secure = createTlsConnector(createSecureContext({ ca: certified.cert }), clock);
+  const resumed = [];
+  let session;
+  for (let call = 0; call < 3; call += 1) {
+    const transport = connect(port, '127.0.0.1');
+    await once(transport, 'connect');
+    const { socket } = await new Promise((done) => secure(transport, { hostname: 'h0.hooks.example', port }, done));
+    resumed.push(socket.isSessionReused());
+    // Node's server sends no new ticket after a resumption, as other servers do.
+    if (session === undefined) [session] = await once(socket.resume(), 'session');
+    else socket.emit('session', session);
+    socket.destroy();
+    clock.pass(TLS_RESUMPTION_MS_MAX / 2);
+  }
+  assert.deepEqual(resumed, [false, true, false]);
+});
 
 test('a session is offered only to the host and port that it is from', async (t) => {
   const { target, open, urlOf, send } = await setUp(t);
