@@ -58,16 +58,6 @@ export function createTlsConnector(secureContext: SecureContext, clock: Pick<Clo
       session: offered ?? undefined,
       ...TLS_OPTIONS,
     });
-    // Node emits a session only after it has verified the certificate (`onConnectSecure` in `lib/internal/tls/wrap.js`).
-    socket.on('session', (data) => {
-      if (data.length > SESSION_BYTES_MAX || find(key)?.data === null) return;
-      setNewest(
-        sessions,
-        key,
-        { data, sinceMs: socket.isSessionReused() ? sinceMs : clock.monotonicMs() },
-        SESSIONS_MAX,
-      );
-    });
     const fail = (error: Error): void => {
       if (offered !== null) setNewest(sessions, key, { data: null, sinceMs: clock.monotonicMs() }, SESSIONS_MAX);
       done(offered === null ? { kind: 'failed', error } : { kind: 'session_refused' });
@@ -79,8 +69,15 @@ export function createTlsConnector(secureContext: SecureContext, clock: Pick<Clo
     // An error may come before undici has a listener for it, or while the connection waits for its first request.
     socket.on('error', () => {});
     socket.once('close', forget).once('error', fail);
-    socket.once('secureConnect', () =>
-      done({ kind: 'secured', socket: socket.off('close', forget).off('error', fail) }),
-    );
+    socket.once('secureConnect', () => {
+      // A session can arrive after the socket was destroyed, which then cannot say whether it was resumed.
+      const verifiedAtMs = socket.isSessionReused() ? sinceMs : clock.monotonicMs();
+      // Node emits sessions only after this event (`onConnectSecure` in `lib/internal/tls/wrap.js`).
+      socket.on('session', (data) => {
+        if (data.length <= SESSION_BYTES_MAX && find(key)?.data !== null)
+          setNewest(sessions, key, { data, sinceMs: verifiedAtMs }, SESSIONS_MAX);
+      });
+      done({ kind: 'secured', socket: socket.off('close', forget).off('error', fail) });
+    });
   };
 }

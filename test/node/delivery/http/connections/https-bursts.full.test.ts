@@ -128,14 +128,14 @@ test('a session that a resumed connection yields expires an hour after the full 
   const { port } = await open();
   const secure = createTlsConnector(createSecureContext({ ca: certified.cert }), clock);
   const resumed = [];
-  let session;
+  let session = null;
   for (let call = 0; call < 3; call += 1) {
     const transport = connect(port, '127.0.0.1');
     await once(transport, 'connect');
     const { socket } = await new Promise((done) => secure(transport, { hostname: 'h0.hooks.example', port }, done));
     resumed.push(socket.isSessionReused());
     // Node's server sends no new ticket after a resumption, as other servers do.
-    if (session === undefined) [session] = await once(socket.resume(), 'session');
+    if (session === null) [session] = await once(socket.resume(), 'session');
     else socket.emit('session', session);
     socket.destroy();
     clock.pass(TLS_RESUMPTION_MS_MAX / 2);
