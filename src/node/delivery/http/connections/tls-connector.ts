@@ -69,15 +69,16 @@ export function createTlsConnector(secureContext: SecureContext, clock: Pick<Clo
     // An error may come before undici has a listener for it, or while the connection waits for its first request.
     socket.on('error', () => {});
     socket.once('close', forget).once('error', fail);
+    let verifiedAtMs = sinceMs;
     socket.once('secureConnect', () => {
       // A session can arrive after the socket was destroyed, which then cannot say whether it was resumed.
-      const verifiedAtMs = socket.isSessionReused() ? sinceMs : clock.monotonicMs();
-      // Node emits sessions only after this event (`onConnectSecure` in `lib/internal/tls/wrap.js`).
-      socket.on('session', (data) => {
-        if (data.length <= SESSION_BYTES_MAX && find(key)?.data !== null)
-          setNewest(sessions, key, { data, sinceMs: verifiedAtMs }, SESSIONS_MAX);
-      });
+      if (!socket.isSessionReused()) verifiedAtMs = clock.monotonicMs();
       done({ kind: 'secured', socket: socket.off('close', forget).off('error', fail) });
+    });
+    // Node emits a session only after `secureConnect` (`onConnectSecure` in `lib/internal/tls/wrap.js`).
+    socket.on('session', (data) => {
+      if (data.length <= SESSION_BYTES_MAX && find(key)?.data !== null)
+        setNewest(sessions, key, { data, sinceMs: verifiedAtMs }, SESSIONS_MAX);
     });
   };
 }
