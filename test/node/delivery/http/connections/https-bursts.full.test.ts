@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { test } from 'node:test';
@@ -141,6 +142,16 @@ test('a session that a resumed connection yields expires an hour after the full 
     clock.pass(TLS_RESUMPTION_MS_MAX / 2);
   }
   assert.deepEqual(resumed, [false, true, false]);
+});
+
+test('a session ends when its certificate expires', async (t) => {
+  const { target, clock, urlOf, send } = await setUp(t);
+  clock.jump(new X509Certificate(certified.cert).validToDate.getTime() - 1_000);
+  for (const passedMs of [0, 999, 1]) {
+    clock.pass(passedMs);
+    await send(urlOf(0), { atMostOnce: true });
+  }
+  assert.deepEqual(target.resumed, [false, true, false]);
 });
 
 test('a session is offered only to the host and port that it is from', async (t) => {
