@@ -24,8 +24,11 @@ const USAGE = `npm run bench -- hosts [--nodes 1,3] [--hosts 1,50,1000] [--due 5
 const WARM_UPS = [1, 50, 1_000].map(
   (hosts): Burst => ({ hosts, due: 3_000, answerMs: 0, hanging: 0, hasOwnPaths: false, delivery: 'at_least_once' }),
 );
-/** The time from the start of the creation to the due time: a fixed part, one for each callback, and one for a restart. */
-const LEAD_MS = { base: 1_000, perCallback: 0.3, restart: 5_000 };
+/** The time from the start of the creation to the due time: a fixed part, and one for a restart. */
+const LEAD_MS = { base: 1_500, restart: 9_000 };
+/** The rest is twice what the sender's last creation would take for this many callbacks. This is the guess for its first. */
+const FIRST_CREATION_MS = 1;
+const creationMsBySender = new WeakMap<BurstSender, number>();
 /** xcron works this long before the due time, so its CPU time counts from then. */
 const LOOK_AHEAD_MS = 600;
 
@@ -62,12 +65,13 @@ type Options = ReturnType<typeof parseOptions>;
 type Figures = Received & { readonly cpuMs: number };
 
 async function measure(sender: BurstSender, hosts: Hosts, burst: Burst, isFirst: boolean): Promise<Figures> {
-  const nodes = sender.listPids().length;
   const restartMs = isFirst && sender.restart !== undefined ? LEAD_MS.restart : 0;
-  const leadMs = LEAD_MS.base + (LEAD_MS.perCallback * burst.due * (isFirst ? 2 : 1) + restartMs) * Math.sqrt(nodes);
-  const dueAtMs = Math.ceil((Date.now() + leadMs) / 1_000) * 1_000;
+  const leadMs = LEAD_MS.base + restartMs + 2 * (creationMsBySender.get(sender) ?? FIRST_CREATION_MS) * burst.due;
+  const startedAtMs = Date.now();
+  const dueAtMs = Math.ceil((startedAtMs + leadMs) / 1_000) * 1_000;
   const received = hosts.receive(burst);
   await sender.schedule({ ...burst, dueAtMs, port: hosts.port, hangingPort: hosts.hangingPort });
+  creationMsBySender.set(sender, (Date.now() - startedAtMs) / burst.due);
   if (isFirst) await sender.restart?.();
   if (Date.now() > dueAtMs) throw new Error('this machine is too busy to create tasks before they are due');
   await pause(Math.max(0, dueAtMs - LOOK_AHEAD_MS - Date.now()));
