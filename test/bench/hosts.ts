@@ -17,12 +17,12 @@ import { openCheckout, WORKING_TREE } from './workers/checkouts.ts';
 import { readCpuUs } from './workers/cpu-time.ts';
 
 /** Measures the lateness of signed callbacks from cron lines to many HTTPS hosts, beside BullMQ and undici alone. */
-const USAGE = `npm run bench -- hosts [--nodes 1,3] [--hosts 1,50,1000] [--due 500,5000] [--answer 0,100,500] [--rounds 3]
+const USAGE = `npm run bench -- hosts [--nodes 1,3] [--hosts 1,50,1000] [--due 500,5000] [--response 0,100,500] [--rounds 3]
   [--first] [--own-paths] [--hanging COUNT] [--at-most-once] [--baseline COMMIT] [--no-peers] [--packages DIR]`;
 
 /** These make V8 optimize each sender, and give it a TLS session of each host. */
 const WARM_UPS = [1, 50, 1_000].map(
-  (hosts): Burst => ({ hosts, due: 3_000, answerMs: 0, hanging: 0, hasOwnPaths: false, delivery: 'at_least_once' }),
+  (hosts): Burst => ({ hosts, due: 3_000, responseMs: 0, hanging: 0, hasOwnPaths: false, delivery: 'at_least_once' }),
 );
 /** The time from the start of the creation to the due time: a fixed part, and one for a restart. */
 const LEAD_MS = { base: 1_500, restart: 9_000 };
@@ -38,13 +38,13 @@ function parseOptions(args: readonly string[]) {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      ...{ nodes: text('1,3'), hosts: text('1,50,1000'), due: text('500,5000'), answer: text('0,100,500') },
+      ...{ nodes: text('1,3'), hosts: text('1,50,1000'), due: text('500,5000'), response: text('0,100,500') },
       ...{ rounds: text('3'), hanging: text('0'), first: flag, 'at-most-once': flag, 'no-peers': flag },
       'own-paths': flag,
       ...{ baseline: { type: 'string' }, packages: { type: 'string' } },
     },
   });
-  const list = (name: 'nodes' | 'hosts' | 'due' | 'answer' | 'hanging', max: number, mayBeZero = false): number[] =>
+  const list = (name: 'nodes' | 'hosts' | 'due' | 'response' | 'hanging', max: number, mayBeZero = false): number[] =>
     values[name].split(',').map((each) => (mayBeZero && each === '0' ? 0 : parseCount(`--${name}`, each, max)));
   const nodeCounts = list('nodes', 3);
   if (nodeCounts.includes(2)) throw new Error('--nodes is 2; allowed: 1 or 3');
@@ -52,8 +52,10 @@ function parseOptions(args: readonly string[]) {
   const hasOwnPaths = values['own-paths'];
   const bursts = list('hosts', 10_000).flatMap((hosts) =>
     list('due', 100_000).flatMap((due) =>
-      list('answer', 10_000, true).flatMap((answerMs) =>
-        list('hanging', 100, true).map((hanging): Burst => ({ hosts, due, answerMs, hanging, hasOwnPaths, delivery })),
+      list('response', 10_000, true).flatMap((responseMs) =>
+        list('hanging', 100, true).map(
+          (hanging): Burst => ({ hosts, due, responseMs, hanging, hasOwnPaths, delivery }),
+        ),
       ),
     ),
   );
@@ -105,7 +107,7 @@ function printCell(burst: Burst, rounds: ReadonlyMap<string, readonly Figures[]>
     const ratio = peer && formatValue(median(figures.map(({ medianMs }, at) => medianMs / (peer[at]?.medianMs ?? 0))));
     const repeated = figures.reduce((sum, each) => sum + each.repeated, 0);
     const hosts = burst.hanging === 0 ? burst.hosts : `${burst.hosts} and ${burst.hanging} that hang`;
-    console.log(`| ${[hosts, burst.due, burst.answerMs, side, ratio ?? '', ...columns, repeated].join(' | ')} |`);
+    console.log(`| ${[hosts, burst.due, burst.responseMs, side, ratio ?? '', ...columns, repeated].join(' | ')} |`);
   }
 }
 
@@ -142,7 +144,7 @@ export async function benchHosts(args: readonly string[]): Promise<void> {
   const sides: [string, (burst: Burst) => Promise<Figures>][] = [];
   for (const [name, start] of starters) sides.push([name, await prepare(cleanup, start, hosts, options)]);
   console.log(
-    '| hosts | due | answer, ms | sender | median ÷ BullMQ | median, ms | p99, ms | CPU, ms | connections | resumed | repeated |',
+    '| hosts | due | response, ms | sender | median ÷ BullMQ | median, ms | p99, ms | CPU, ms | connections | resumed | repeated |',
   );
   console.log(`${'|---'.repeat(11)}|`);
   for (const burst of options.bursts) {

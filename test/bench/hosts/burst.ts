@@ -2,8 +2,8 @@
 export interface Burst {
   readonly hosts: number;
   readonly due: number;
-  /** How long each host takes to answer. */
-  readonly answerMs: number;
+  /** How long each host takes to respond. */
+  readonly responseMs: number;
   /** How many further hosts accept a connection and never complete the handshake. Their callbacks are not measured. */
   readonly hanging: number;
   /** Whether each callback has its own path. Otherwise each host has one endpoint, and only the query differs. */
@@ -25,10 +25,10 @@ export const SECRET = 'dGhlIHNlY3JldCBvZiBhIGJlbmNobWFyayB0YXJnZXQ=';
 
 /** Lists the URLs in the order of creation. A hanging host gets as many callbacks as any other. */
 export function listUrls(burst: PlannedBurst): string[] {
-  const { hosts, due, answerMs, hanging, hasOwnPaths, dueAtMs, port, hangingPort } = burst;
+  const { hosts, due, responseMs, hanging, hasOwnPaths, dueAtMs, port, hangingPort } = burst;
   return Array.from({ length: due + Math.ceil(due / hosts) * hanging }, (_, id) => {
     const host = id % (hosts + hanging);
-    const path = `/after-${answerMs}-ms${hasOwnPaths ? `/${dueAtMs}/${id}` : ''}`;
+    const path = `/after-${responseMs}-ms${hasOwnPaths ? `/${dueAtMs}/${id}` : ''}`;
     return `https://h${host}.${DOMAIN}:${host < hosts ? port : hangingPort}${path}?id=${id}&due=${dueAtMs}`;
   });
 }

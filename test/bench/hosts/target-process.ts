@@ -8,7 +8,7 @@ import { ADDRESS, type Burst, type PlannedBurst } from './burst.ts';
 
 /** One process that plays all HTTPS hosts. It reads the due time of a callback from its query. */
 export interface Hosts extends Pick<PlannedBurst, 'port' | 'hangingPort'> {
-  /** Resolves when all callbacks have been answered. Then it closes all connections, as a minute without calls would. */
+  /** Resolves when all callbacks have a response. Then it closes all connections, as a minute without calls would. */
   receive(burst: Burst): Promise<Received>;
 }
 
@@ -23,7 +23,7 @@ export interface Received {
 }
 
 const HOSTS_FLAG = '--hosts-process';
-/** How long the connections stay open after the last answer, so that the sender can read it. */
+/** How long the connections stay open after the last response, so that the sender can read it. */
 const LINGER_MS = 300;
 
 if (process.argv[2] === HOSTS_FLAG) await serve(JSON.parse(process.argv[3] ?? ''));
@@ -35,7 +35,7 @@ async function listen(server: Server): Promise<number> {
 
 async function serve(tls: KeyAndCertificate): Promise<void> {
   const sockets = new Set<Socket>();
-  let burst = { due: 0, answerMs: 0 };
+  let burst = { due: 0, responseMs: 0 };
   let lateMsByPath = new Map<string, number>();
   let counts = { connections: 0, resumed: 0, repeated: 0 };
 
@@ -51,16 +51,16 @@ async function serve(tls: KeyAndCertificate): Promise<void> {
     sockets.add(socket);
     counts.connections += 1;
     counts.resumed += Number(socket.isSessionReused());
-    const answer = (): void => void socket.write('HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n');
+    const respond = (): void => void socket.write('HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n');
     readRequests(socket, (head) => {
       const path = pathOf(head);
       if (lateMsByPath.has(path)) counts.repeated += 1;
       else {
         lateMsByPath.set(path, performance.timeOrigin + performance.now() - Number(path.split('due=')[1]));
-        if (lateMsByPath.size === burst.due) setTimeout(report, burst.answerMs + LINGER_MS);
+        if (lateMsByPath.size === burst.due) setTimeout(report, burst.responseMs + LINGER_MS);
       }
-      if (burst.answerMs === 0) answer();
-      else setTimeout(answer, burst.answerMs);
+      if (burst.responseMs === 0) respond();
+      else setTimeout(respond, burst.responseMs);
     });
   });
   const hanging = createServer((socket) => socket.on('error', () => socket.destroy()).resume());
